@@ -8,15 +8,21 @@ import type { ActorId } from '../base/ids.ts'
 
 export { type Message }
 
+declare const replyType: unique symbol
+
 /**
- * A message that expects a reply. If its target is gone, restarting, moved or full, the system replies with
- * {@link Undeliverable}.
+ * A message that expects a reply of the type `R`. If its target is gone, restarting, moved or full, the system replies
+ * with {@link Undeliverable}.
  */
-export interface Request extends Message {
+export interface Request<R extends Reply = Reply> extends Message {
   readonly replyTo: ActorId
   /** A uint32 that is unique among the requester's open requests. The reply carries it back. */
   readonly correlation: number
+  /** No message has this field. It only lets the compiler find `R`. */
+  readonly [replyType]?: R
 }
+
+export type ReplyTo<R extends Request> = NonNullable<R[typeof replyType]>
 
 /** A request without its `replyTo` and `correlation`. */
 export type RequestBody<R extends Request> = R extends Request ? Omit<R, 'replyTo' | 'correlation'> : never

@@ -20,7 +20,7 @@ interface FieldType<T> {
   readonly accepts?: (value: T) => void
 }
 
-type Layout<T> = { readonly [Name in keyof Required<T>]: FieldType<T[Name]> }
+type Layout<T> = { readonly [Name in keyof T & string]: FieldType<T[Name]> }
 
 const plain = <T>(put: keyof Fields, get: keyof Fields, size: (value: string) => string | number): FieldType<T> => ({
   size: value => `size += ${size(value)};`,

@@ -7,6 +7,8 @@ export type Guard<T> = (value: unknown) => value is T
 
 export const isBoolean: Guard<boolean> = value => typeof value === 'boolean'
 export const isBytes: Guard<Uint8Array> = value => isUint8Array(value)
+export const isText: Guard<string> = value => typeof value === 'string'
+export const isTextOrNull: Guard<string | null> = value => value === null || isText(value)
 
 export function oneOf<T extends string> (...allowed: readonly T[]): Guard<T> {
   return (value): value is T => allowed.includes(value as T)
@@ -16,6 +18,8 @@ export function oneOf<T extends string> (...allowed: readonly T[]): Guard<T> {
 export function integerOf<N extends number = number> (min: number, max = Number.MAX_SAFE_INTEGER): Guard<N> {
   return (value): value is N => Number.isSafeInteger(value) && (value as number) >= min && (value as number) <= max
 }
+
+export const isCount = integerOf(0)
 
 /** Accepts a finite number that is not negative. */
 export const isAmount: Guard<number> = (value): value is number => Number.isFinite(value) && (value as number) >= 0

@@ -9,7 +9,7 @@
  */
 import { join } from 'node:path'
 import type { Alert } from '../../protocol/domain/alert.ts'
-import { type Guard, integerOf, isBoolean, listOf, objectOf } from '../../base/encoding/guards.ts'
+import { integerOf, isBoolean, isText, listOf, objectOf } from '../../base/encoding/guards.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { isSeriesName } from '../../protocol/domain/series.ts'
 import { readChecked, writeChecked } from '../../storage/disk/checked-file.ts'
@@ -30,7 +30,6 @@ interface Index {
   readonly series: ReadonlyArray<{ readonly name: string, readonly key: string, readonly activeSlot: number }>
 }
 
-const isText: Guard<string> = value => typeof value === 'string'
 const isIndex = objectOf<Index>({
   intervalMs: integerOf(1),
   slot: integerOf(0),

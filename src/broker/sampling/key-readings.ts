@@ -1,6 +1,5 @@
 /** Asks partition leaders for the blocked keys of the ordered share groups that this broker coordinates. */
-import type { ShareKeysDescribed } from '../../actors/partition/share/messages.ts'
-import { remoteKeysMax } from '../../actors/partition/share/remote-kinds.ts'
+import { remoteKeysMax, type ShareKeysDescribed } from '../../actors/partition/share/messages.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { KeyReading } from '../monitor/blocked-keys.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'

@@ -4,7 +4,7 @@ import { type Guard, integerOf, objectOf } from '../../base/encoding/guards.ts'
 import type { TopicId } from '../../base/ids.ts'
 import type { RemoteKind } from './link-messages.ts'
 
-type Fields<M extends Message> = Omit<M, 'kind' | 'replyTo' | 'correlation'>
+type Fields<M extends Message> = Omit<M, 'kind' | 'replyTo' | 'correlation' | symbol>
 type Guards<M extends Message> = { readonly [Name in keyof Fields<M>]-?: Guard<Fields<M>[Name]> }
 
 export const isErrorCode = integerOf(-1, 2 ** 15 - 1)

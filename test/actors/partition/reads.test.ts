@@ -10,7 +10,7 @@ import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { ActorId, Offset } from '../../../src/base/ids.ts'
 import type { Outbox } from '../../../src/runtime/actor.ts'
 import { Fetches } from '../../../src/actors/partition/reading/fetches.ts'
-import { remotePartitionKinds } from '../../../src/actors/partition/remote-kinds.ts'
+import { remoteKinds } from '../../../src/broker/reactor/remote-kinds.ts'
 
 const requested = { replyTo: 1 as ActorId, correlation: 1 }
 
@@ -215,7 +215,7 @@ t.test('a thousand searches by time wait for the disk, and further ones must ret
 })
 
 t.test('another broker may ask for the start or the end, and gets no plan', async t => {
-  const isValid = (kind: string, fields: object): boolean => remotePartitionKinds.get(kind)!.isValid(fields)
+  const isValid = (kind: string, fields: object): boolean => remoteKinds.get(kind)!.isValid(fields)
   t.same([-1, 5].map(timestamp => isValid('list-offset', { timestamp, leaderEpoch: -1 })), [true, false])
   t.same([null, {}].map(plan => isValid('listed-offset', { errorCode: 0, offset: 1, leaderEpoch: 1, plan })), [
     true,

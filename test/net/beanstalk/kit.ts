@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import net from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { remoteJobKinds } from '../../../src/actors/partition/jobs/remote-kinds.ts'
+import { remoteKinds } from '../../../src/broker/reactor/remote-kinds.ts'
 import type { ActorId } from '../../../src/base/ids.ts'
 import { createMetrics, ThreadCounters } from '../../../src/runtime/metrics/metrics.ts'
 import { openLog } from '../../../src/base/logging/logger.ts'
@@ -74,7 +74,7 @@ export interface TestServer extends AsyncDisposable {
 /** What a message is on another broker, which takes only whole ones. */
 function sent<M extends object> (message: M): M {
   const { correlation, ...body } = decode<Message & { readonly correlation?: number }>(encode(message))
-  if (!isValidRemoteMessage(body, remoteJobKinds)) throw new Error(`a broker does not take ${JSON.stringify(body)}`)
+  if (!isValidRemoteMessage(body, remoteKinds)) throw new Error(`a broker does not take ${JSON.stringify(body)}`)
   return body as object as M
 }
 

@@ -3,8 +3,7 @@
  * told.
  */
 import type { Test } from 'tap'
-import { remoteJobKinds } from '../../../src/actors/partition/jobs/remote-kinds.ts'
-import { remotePartitionKinds } from '../../../src/actors/partition/remote-kinds.ts'
+import { remoteKinds } from '../../../src/broker/reactor/remote-kinds.ts'
 import { peersCodecs } from '../../../src/replication/replica/link-codec.ts'
 import type { PeerAddress, RaftIn } from '../../../src/replication/replica/link-messages.ts'
 import type { Outage } from '../../../src/replication/replica/link-messages.ts'
@@ -158,7 +157,7 @@ export class Broker {
           discovered: () => ({ nodeName: `node-${this.member}` }),
           ...this.#options.readJoin === undefined ? {} : { readJoin: this.#options.readJoin },
           findOriginal: this.#options.findOriginal ?? (async () => undefined),
-          remoteKinds: new Map([...remoteJobKinds, ...remotePartitionKinds]),
+          remoteKinds,
           electionTimeoutMs: this.#options.electionTimeoutMs ?? 500,
           limits: { ...peerLimits(1 << 20, 4 << 20), ...this.#options.limits }
         },

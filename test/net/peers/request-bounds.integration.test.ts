@@ -1,6 +1,6 @@
 /** The memory bounds at both ends of requests between brokers, without a network. */
 import t from 'tap'
-import { remoteJobKinds } from '../../../src/actors/partition/jobs/remote-kinds.ts'
+import { remoteKinds } from '../../../src/broker/reactor/remote-kinds.ts'
 import type { ActorId, MemberId, RaftGroupKey, ThreadIndex } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { RemoteRequests, remoteRequestsMax, incarnationsMax } from '../../../src/net/peers/remote-requests.ts'
@@ -20,7 +20,7 @@ t.test('an asker has so many questions open, and each for so long', async t => {
   const requests = new OutgoingRequests({
     thread: 0 as ThreadIndex,
     random: seededRandom(1),
-    kinds: remoteJobKinds,
+    kinds: remoteKinds,
     send: () => true
   })
   const kit = new ActorKit<AskPartition | PartitionReply>({
@@ -55,7 +55,7 @@ t.test('an asker has so many questions open, and each for so long', async t => {
 t.test('a broker remembers so many askers, those that spoke last, and so many questions', async t => {
   const responses: MemberId[] = []
   const foreign = new RemoteRequests({
-    kinds: remoteJobKinds,
+    kinds: remoteKinds,
     respond: to => responses.push(to) > 0,
     rejected: () => {}
   })

@@ -6,8 +6,8 @@
  * A *token* identifies one reservation of one or more jobs. The requester chooses a new token for each reservation,
  * unique across all brokers and their restarts. Only a request with that token can finish the reservation.
  *
- * Each message is declared once, in `jobRequests`, `jobNotices` or `jobReplies`. Its type, the validation of a message
- * from another broker, the right that a client needs and the decision to retry are all derived from that declaration.
+ * A row of `jobRequests` has what declared.ts describes. It also gives the right that a client needs, and says whether
+ * the request may be retried.
  */
 import {
   type Guard,
@@ -17,6 +17,8 @@ import {
   isAmount,
   isBoolean,
   isBytes,
+  isCount,
+  isText,
   listOf,
   oneOf,
   optional,
@@ -28,7 +30,8 @@ import { Operation } from '../../../protocol/domain/acl.ts'
 import { isTubeName, jobBounds } from '../../../protocol/domain/job-bounds.ts'
 import { type FieldName, keyBytesMax } from '../../../protocol/domain/job-fields.ts'
 import { problemOfJobs } from '../../../protocol/domain/job-options.ts'
-import type { Message, Outbox, Reply, Request } from '../../../runtime/actor.ts'
+import { type Declared, fallibleReply, type ReplyRow, request } from '../../../replication/replica/declared.ts'
+import type { Message, Outbox, Reply, ReplyTo } from '../../../runtime/actor.ts'
 
 // ---- the values that messages contain
 
@@ -40,10 +43,9 @@ export const idempotencyKeyBytesMax = 255
 /** The maximum length of a list in a message. No real request exceeds it, so a longer list counts as malformed. */
 const listMax = 1_000_000
 
-const isCount = integerOf(0)
 const isId = integerOf(1)
+const ids = listOf(isCount, listMax)
 const isUint32 = integerOf(0, 2 ** 32 - 1)
-const isText: Guard<string> = value => typeof value === 'string'
 const textUpTo = (bytesMax: number): Guard<string> => (value): value is string =>
   isText(value) && Buffer.byteLength(value) <= bytesMax
 const isTube = (value: unknown): value is string => isText(value) && isTubeName(value)
@@ -297,7 +299,88 @@ const isTubeSurvey = shapeOf({
   endsPeriod: optional(isBoolean)
 })
 
-// ---- the messages
+// ---- the responses
+
+const jobsPut = fallibleReply(
+  'jobs-put',
+  { ids: [], known: [] },
+  {
+    /** The cause of the error, if its code is not specific enough. */
+    errorMessage: optional(isText),
+    /** The job ids. If a flow's root has a known idempotency key, its descendants are not stored and get id 0. */
+    ids,
+    /** The indexes of the jobs whose idempotency keys already existed. */
+    known: listOf(isCount, listMax)
+  }
+)
+const jobsClaimed = fallibleReply('jobs-claimed', { jobs: [] }, { jobs: listOf(isClaimedJob, listMax) })
+const jobCancelled = fallibleReply(
+  'job-cancelled',
+  { found: 'unknown', tube: '' },
+  {
+    errorMessage: optional(isText),
+    found: oneOf('cancelled', 'finished', 'unknown'),
+    /** The job's tube, or '' if the job is unknown. */
+    tube: isTubeOrNone
+  }
+)
+const jobDone = fallibleReply(
+  'job-done',
+  { isDone: false, isRepeated: false },
+  {
+    /** The cause of the error, if its code is not specific enough. */
+    errorMessage: optional(isText),
+    /** False if the job is gone or not in the required state, in which case nothing has changed. */
+    isDone: isBoolean,
+    /** Whether this request was a retry: an earlier one with the same token had already made the change. */
+    isRepeated: isBoolean,
+    /** Set if a release has cancelled the job. */
+    isCancelled: optional(isBoolean)
+  }
+)
+const jobsKicked = fallibleReply('jobs-kicked', { count: 0 }, { count: isCount, debounced: optional(isCount) })
+const jobFound = fallibleReply(
+  'job-found',
+  { jobs: [] },
+  {
+    jobs: listOf(isSeenJob, listMax),
+    /** Pass this in the next request to continue a text search. Absent when the search is complete. */
+    cursor: optional(isText)
+  }
+)
+const statuses = {
+  jobs: listOf(isJobStatus, listMax),
+  /** Whether jobs were left out to keep the response small. */
+  hasMore: isBoolean
+}
+/** Lists the statuses of jobs. The list is cut off once their results exceed 1 MiB. */
+const jobStatuses = fallibleReply('job-statuses', { jobs: [], hasMore: false }, statuses)
+const childrenListed = fallibleReply(
+  'children-listed',
+  { jobs: [], counts: [], hasMore: false },
+  {
+    ...statuses,
+    /** How many children `jobs` lists for each parent. If `hasMore` is set, the last parent's list is incomplete. */
+    counts: listOf(isCount, listMax)
+  }
+)
+const tubesListed = fallibleReply(
+  'tubes-listed',
+  { tubes: [], omitted: 0 },
+  {
+    /** The number of tubes on all pages. */
+    total: optional(isCount),
+    /** The tubes, sorted by name. */
+    tubes: listOf(isTubeCounts, listMax),
+    /** The number of tubes that were left out because of the request's `limit`. */
+    omitted: isCount,
+    /** For a survey, how many of the omitted tubes have buried jobs, and how many a job that has waited too long. */
+    omittedBuried: optional(isCount),
+    omittedWaiting: optional(isCount)
+  }
+)
+
+// ---- the requests
 
 /**
  * The right that a client needs on the tube that a request names. The broker that serves the client checks it. A
@@ -311,13 +394,13 @@ type Right = Operation | 'by-leader' | 'internal'
  * repeatable. A second put would store the jobs twice. A kick makes buried jobs ready, and if none are left, a second
  * kick would make delayed jobs ready.
  */
-function request<K extends keyof typeof jobReplies, R extends Right, G extends Guards> (
-  reply: K,
+function jobRequest<Response extends ReplyRow, R extends Right, G extends Guards> (
+  response: Response,
   right: R,
   sending: 'repeatable' | 'once',
   fields: G
 ) {
-  return { reply, right, isRepeatable: sending === 'repeatable', fields }
+  return { ...request(response, fields), isOrdered: true, right, isRepeatable: sending === 'repeatable' }
 }
 
 /** The client whose rights the leader checks. Absent if security is off, or if the request is a broker's own. */
@@ -329,7 +412,6 @@ export type Retried = Shape<{ retry: typeof retry }>
 /** How many earlier requests with a claim's token have failed. Other brokers never send it. */
 const failures = optional(isCount)
 
-const ids = listOf(isCount, listMax)
 const isJobList = listOf(isNewJob, listMax)
 const areNewJobs = (value: unknown): value is readonly NewJob[] =>
   isJobList(value) && problemOfJobs(value) === undefined
@@ -345,7 +427,7 @@ export const jobRequests = {
    * Stores either all of the jobs or none. They may include any number of flows. The sender has checked the feature
    * level, the bounds of the options and the shape of the flows.
    */
-  'put-jobs': request('jobs-put', Operation.Write, 'once', {
+  'put-jobs': jobRequest(jobsPut, Operation.Write, 'once', {
     jobs: areNewJobs,
     retry,
     /** The sequence number of a put by the same sender that must have been accepted. Other brokers never send it. */
@@ -357,7 +439,7 @@ export const jobRequests = {
    * Reserves ready jobs. The response, {@link JobsClaimed}, is sent as soon as there are jobs, after an
    * {@link EndClaim}, or when `waitMs` has passed.
    */
-  'claim-jobs': request('jobs-claimed', Operation.Read, 'repeatable', {
+  'claim-jobs': jobRequest(jobsClaimed, Operation.Read, 'repeatable', {
     tubes: listOf(isTube, listMax),
     limit: isId,
     token: isId,
@@ -367,7 +449,7 @@ export const jobRequests = {
     caller
   }),
   /** Reserves one specific job, unless it is already reserved. In that case the response has no job. */
-  'claim-job': request('jobs-claimed', 'by-leader', 'repeatable', { id: isCount, token: isId, failures, caller }),
+  'claim-job': jobRequest(jobsClaimed, 'by-leader', 'repeatable', { id: isCount, token: isId, failures, caller }),
   /**
    * Deletes a job, buries it or makes it ready, depending on the field `to`. Any reservation of the job ends.
    *
@@ -376,7 +458,7 @@ export const jobRequests = {
    * | above 0 | reserved with this token |
    * | 0 | not reserved; to make it ready it must be delayed or buried |
    */
-  'finish-job': request('job-done', 'by-leader', 'repeatable', {
+  'finish-job': jobRequest(jobDone, 'by-leader', 'repeatable', {
     id: isCount,
     token: isCount,
     to: oneOf('deleted', 'ready', 'buried'),
@@ -416,9 +498,9 @@ export const jobRequests = {
     caller
   }),
   /** Cancels an unfinished job in any state. The rest of its flow is affected as if the job were deleted. */
-  'cancel-job': request('job-cancelled', 'by-leader', 'repeatable', { id: isCount, retry, caller }),
+  'cancel-job': jobRequest(jobCancelled, 'by-leader', 'repeatable', { id: isCount, retry, caller }),
   /** Extends a reservation by restarting the job's time to run (TTR). */
-  'extend-job': request('job-done', 'by-leader', 'repeatable', {
+  'extend-job': jobRequest(jobDone, 'by-leader', 'repeatable', {
     id: isCount,
     token: isCount,
     /** The job's new progress, which the leader keeps in memory. The buffer is reused; copy the bytes to keep them. */
@@ -429,7 +511,7 @@ export const jobRequests = {
   /**
    * Reports that a worker is gone. The jobs that are reserved or being reserved with these tokens become ready again.
    */
-  'abandon-jobs': request('job-done', 'internal', 'repeatable', {
+  'abandon-jobs': jobRequest(jobDone, 'internal', 'repeatable', {
     tokens: listOf(isId, listMax),
     /**
      * Set if the worker never got the jobs or its broker is stopping. The reservation then does not count as an
@@ -440,7 +522,7 @@ export const jobRequests = {
     wasReceived: optional(isBoolean)
   }),
   /** Makes a tube's buried jobs ready, oldest first, or its delayed jobs if none is buried. */
-  'kick-jobs': request('jobs-kicked', Operation.Alter, 'once', {
+  'kick-jobs': jobRequest(jobsKicked, Operation.Alter, 'once', {
     /** If set, only buried jobs are made ready, never delayed ones. Requests from other brokers never set it. */
     buriedOnly: optional(isBoolean),
     tube: isTube,
@@ -450,7 +532,7 @@ export const jobRequests = {
    * Finds a job by its id, or lists a tube's jobs in one state, starting with the next to leave that state. Without the
    * bodies, the right Describe is enough.
    */
-  'find-job': request('job-found', Operation.Read, 'repeatable', {
+  'find-job': jobRequest(jobFound, Operation.Read, 'repeatable', {
     /** The job's id, or 0 to search by tube and state. */
     id: isCount,
     tube: isTubeOrNone,
@@ -471,12 +553,12 @@ export const jobRequests = {
     caller
   }),
   /** Reads the statuses of jobs without waiting. The response, {@link JobStatuses}, has them in the order of `ids`. */
-  'find-statuses': request('job-statuses', 'by-leader', 'repeatable', { ids, caller }),
+  'find-statuses': jobRequest(jobStatuses, 'by-leader', 'repeatable', { ids, caller }),
   /**
    * Lists the children of jobs, parent by parent and then by id. An unknown parent, or one that the caller may not
    * read, has no children; a child that the caller may not read is `unknown`.
    */
-  'list-children': request('children-listed', 'by-leader', 'repeatable', {
+  'list-children': jobRequest(childrenListed, 'by-leader', 'repeatable', {
     parents: ids,
     /** The last child id of the previous page. The first parent's children are listed from after this id. */
     after: isCount,
@@ -495,7 +577,7 @@ export const jobRequests = {
    * The leader forgets a wait that has had no request in flight for {@link idleWaitMsMax}, and then rejects its token
    * with FETCH_SESSION_ID_NOT_FOUND. After any error or lost response, the client starts over with a new token.
    */
-  'wait-jobs': request('job-statuses', 'by-leader', 'repeatable', {
+  'wait-jobs': jobRequest(jobStatuses, 'by-leader', 'repeatable', {
     token: isId,
     /** Whether this request starts a new wait, rather than continuing the one that `token` identifies. */
     isNew: isBoolean,
@@ -506,7 +588,7 @@ export const jobRequests = {
     caller
   }),
   /** Replaces the limits of a tube, which need not exist. {@link ListTubes} reads them. */
-  'set-limits': request('job-done', Operation.Alter, 'repeatable', {
+  'set-limits': jobRequest(jobDone, Operation.Alter, 'repeatable', {
     tube: isTube,
     limits: isTubeLimits,
     /** The names of the limits that change. By default, all do. */
@@ -514,7 +596,7 @@ export const jobRequests = {
     retry
   }),
   /** Stops handing out the tube's jobs for `pauseMs`. `isDone` is false in the response if the tube is unknown. */
-  'pause-tube': request('job-done', Operation.Alter, 'repeatable', {
+  'pause-tube': jobRequest(jobDone, Operation.Alter, 'repeatable', {
     tube: isTube,
     pauseMs: isAmount,
     /** Set to pause the tube until a later request resumes it. The tube then need not exist. */
@@ -522,7 +604,7 @@ export const jobRequests = {
     retry
   }),
   /** Lists one tube, or up to `limit` tubes if `tube` is ''. */
-  'list-tubes': request('tubes-listed', Operation.Describe, 'repeatable', {
+  'list-tubes': jobRequest(tubesListed, Operation.Describe, 'repeatable', {
     /** Selects tubes by their names, and asks for `total`. Other brokers never send it. */
     page: optional(shapeOf({ after: isText, search: isText })),
     tube: isTubeOrNone,
@@ -536,126 +618,41 @@ export const jobRequests = {
   })
 }
 
+const notice = <G extends Guards>(fields: G) => ({ fields, isOrdered: true })
+
 /** The messages to the leader that get no response. */
 export const jobNotices = {
   /** Makes the waiting `claim-jobs` request with this token return now. Its response may still contain jobs. */
-  'end-claim': {
+  'end-claim': notice({
     token: isId,
     /** Set if the client is gone. An unanswered claim then gets no jobs, but jobs already sent stay reserved. */
     isAbandoned: optional(isBoolean),
     caller
-  },
+  }),
   /** Ends the `wait-jobs` session with this token. The leader answers its open request and forgets its job ids. */
-  'end-wait': { token: isId, caller },
+  'end-wait': notice({ token: isId, caller }),
   /**
    * Reports which tubes the connections of a gateway (an actor that serves job clients) use and watch, so that an empty
    * tube exists as long as a connection refers to it. Each report is complete and replaces the previous one. A report
    * expires after a minute.
    */
-  'use-tubes': {
+  'use-tubes': notice({
     /** The id of the reporting actor. It changes each time that actor restarts. */
     from: integerOf<ActorId>(0),
     tubes: listOf(isTubeUse, listMax)
-  }
-}
-
-/** Declares a response, which also has an error code. After an error, its fields have the values of `empty`. */
-function reply<G extends Guards> (empty: NoInfer<Shape<G>>, fields: G) {
-  return { empty, fields: { errorCode: integerOf(-1, 2 ** 15 - 1), ...fields } }
-}
-
-const statuses = {
-  jobs: listOf(isJobStatus, listMax),
-  /** Whether jobs were left out to keep the response small. */
-  hasMore: isBoolean
-}
-
-export const jobReplies = {
-  'jobs-put': reply(
-    { ids: [], known: [] },
-    {
-      /** The cause of the error, if its code is not specific enough. */
-      errorMessage: optional(isText),
-      /** The job ids. If a flow's root has a known idempotency key, its descendants are not stored and get id 0. */
-      ids,
-      /** The indexes of the jobs whose idempotency keys already existed. */
-      known: listOf(isCount, listMax)
-    }
-  ),
-  'jobs-claimed': reply({ jobs: [] }, { jobs: listOf(isClaimedJob, listMax) }),
-  'job-cancelled': reply(
-    { found: 'unknown', tube: '' },
-    {
-      errorMessage: optional(isText),
-      found: oneOf('cancelled', 'finished', 'unknown'),
-      /** The job's tube, or '' if the job is unknown. */
-      tube: isTubeOrNone
-    }
-  ),
-  'job-done': reply(
-    { isDone: false, isRepeated: false },
-    {
-      /** The cause of the error, if its code is not specific enough. */
-      errorMessage: optional(isText),
-      /** False if the job is gone or not in the required state, in which case nothing has changed. */
-      isDone: isBoolean,
-      /** Whether this request was a retry: an earlier one with the same token had already made the change. */
-      isRepeated: isBoolean,
-      /** Set if a release has cancelled the job. */
-      isCancelled: optional(isBoolean)
-    }
-  ),
-  'jobs-kicked': reply({ count: 0 }, { count: isCount, debounced: optional(isCount) }),
-  'job-found': reply(
-    { jobs: [] },
-    {
-      jobs: listOf(isSeenJob, listMax),
-      /** Pass this in the next request to continue a text search. Absent when the search is complete. */
-      cursor: optional(isText)
-    }
-  ),
-  /** Lists the statuses of jobs. The list is cut off once their results exceed 1 MiB. */
-  'job-statuses': reply({ jobs: [], hasMore: false }, statuses),
-  'children-listed': reply(
-    { jobs: [], counts: [], hasMore: false },
-    {
-      ...statuses,
-      /** How many children `jobs` lists for each parent. If `hasMore` is set, the last parent's list is incomplete. */
-      counts: listOf(isCount, listMax)
-    }
-  ),
-  'tubes-listed': reply(
-    { tubes: [], omitted: 0 },
-    {
-      /** The number of tubes on all pages. */
-      total: optional(isCount),
-      /** The tubes, sorted by name. */
-      tubes: listOf(isTubeCounts, listMax),
-      /** The number of tubes that were left out because of the request's `limit`. */
-      omitted: isCount,
-      /** For a survey, how many of the omitted tubes have buried jobs, and how many a job that has waited too long. */
-      omittedBuried: optional(isCount),
-      omittedWaiting: optional(isCount)
-    }
-  )
+  })
 }
 
 // ---- what is derived from the declarations
 
 export type JobRequestKind = keyof typeof jobRequests
-type Declared<Kind, G extends Guards> = { readonly kind: Kind } & Shape<G>
-export type JobRequestOf<K> = K extends JobRequestKind ? Request & Declared<K, typeof jobRequests[K]['fields']> : never
-type JobReplyOf<K extends keyof typeof jobReplies> = Reply & Declared<K, typeof jobReplies[K]['fields']>
-type JobNoticeOf<K> = K extends keyof typeof jobNotices ? Declared<K, typeof jobNotices[K]> : never
+export type JobRequestOf<Kind extends JobRequestKind> = Declared<typeof jobRequests, Kind>
 
 /** The fields that are particular to the response to a request. */
-export type ResultOf<K extends JobRequestKind> = Omit<
-  JobReplyOf<typeof jobRequests[K]['reply']>,
-  keyof Reply | 'errorCode'
->
+export type ResultOf<Kind extends JobRequestKind> = Omit<ReplyTo<JobRequestOf<Kind>>, keyof Reply | 'errorCode'>
 
-export type JobRequest = JobRequestOf<JobRequestKind>
-export type JobMessage = JobRequest | JobNoticeOf<keyof typeof jobNotices>
+export type JobRequest = Declared<typeof jobRequests>
+export type JobMessage = JobRequest | Declared<typeof jobNotices>
 
 export type PutJobs = JobRequestOf<'put-jobs'>
 export type ClaimJobs = JobRequestOf<'claim-jobs'>
@@ -672,18 +669,18 @@ export type WaitJobs = JobRequestOf<'wait-jobs'>
 export type SetLimits = JobRequestOf<'set-limits'>
 export type PauseTube = JobRequestOf<'pause-tube'>
 export type ListTubes = JobRequestOf<'list-tubes'>
-export type JobsPut = JobReplyOf<'jobs-put'>
-export type JobsClaimed = JobReplyOf<'jobs-claimed'>
-export type JobCancelled = JobReplyOf<'job-cancelled'>
-export type JobDone = JobReplyOf<'job-done'>
-export type JobsKicked = JobReplyOf<'jobs-kicked'>
-export type JobFound = JobReplyOf<'job-found'>
-export type JobStatuses = JobReplyOf<'job-statuses'>
-export type ChildrenListed = JobReplyOf<'children-listed'>
-export type TubesListed = JobReplyOf<'tubes-listed'>
-export type EndClaim = JobNoticeOf<'end-claim'>
-export type EndWait = JobNoticeOf<'end-wait'>
-export type UseTubes = JobNoticeOf<'use-tubes'>
+export type JobsPut = ReplyTo<PutJobs>
+export type JobsClaimed = ReplyTo<ClaimJobs>
+export type JobCancelled = ReplyTo<CancelJob>
+export type JobDone = ReplyTo<FinishJob>
+export type JobsKicked = ReplyTo<KickJobs>
+export type JobFound = ReplyTo<FindJob>
+export type JobStatuses = ReplyTo<FindStatuses>
+export type ChildrenListed = ReplyTo<ListChildren>
+export type TubesListed = ReplyTo<ListTubes>
+export type EndClaim = Declared<typeof jobNotices, 'end-claim'>
+export type EndWait = Declared<typeof jobNotices, 'end-wait'>
+export type UseTubes = Declared<typeof jobNotices, 'use-tubes'>
 
 const kinds: ReadonlySet<string> = new Set(Object.keys({ ...jobRequests, ...jobNotices }))
 export const isJobMessage = (message: Message): message is JobMessage => kinds.has(message.kind)
@@ -694,7 +691,7 @@ export const isRepeatable = ({ kind }: Message): boolean => jobRequests[kind as 
 /** Returns a response to the request that has no results. */
 export function emptyReply ({ kind, correlation }: JobRequest, errorCode: number): Reply & { errorCode: number } {
   const { reply } = jobRequests[kind]
-  return { kind: reply, ...jobReplies[reply].empty, correlation, errorCode }
+  return { kind: reply.kind, ...reply.empty, correlation, errorCode }
 }
 
 /** Responds with an error, unless the message expects no response. */

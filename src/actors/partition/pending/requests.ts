@@ -1,7 +1,10 @@
 /** The requests and replies for undelivered messages, which are delayed or await their producer's commit. */
+import { type Guarded, integerOf, isBoolean, isCount, isText, listOf, shapeOf } from '../../../base/encoding/guards.ts'
+import { ConditionAction } from '../../../protocol/domain/conditions.ts'
 import type { PendingStatus } from '../../../protocol/domain/pending-status.ts'
 import type { ActorId, TopicId } from '../../../base/ids.ts'
-import type { Message, Reply, Request } from '../../../runtime/actor.ts'
+import { type Declared, fallibleReply, request } from '../../../replication/replica/declared.ts'
+import type { Message, Reply, ReplyTo, Request } from '../../../runtime/actor.ts'
 
 /** Identifies a pending message by its offset or, if that is -1, by its idempotency key (`ownId`). */
 export interface PendingName {
@@ -84,63 +87,52 @@ export interface PendingListed extends Reply, PendingTotals {
   readonly messages: readonly PendingMessage[]
 }
 
-/** Counts the delayed messages without a scan of the store. The reply is {@link PendingCounted}. */
-export interface CountPending extends Request {
-  readonly kind: 'count-pending'
-}
-
-export interface PendingCounted extends Reply {
-  readonly kind: 'pending-counted'
-  readonly errorCode: number
-  readonly pending: number
-}
-
-/** Asks whether any delayed message has or names an idempotency key. The reply is {@link PendingKeysFound}. */
-export interface FindPendingKeys extends Request {
-  readonly kind: 'find-pending-keys'
-}
-
-export interface PendingKeysFound extends Reply {
-  readonly kind: 'pending-keys-found'
-  readonly errorCode: number
-  readonly hasKeys: boolean
-}
-
 /** A cancel or release that has found no message in the partition `from`. */
-export interface ForwardedCondition {
-  readonly from: number
-  readonly action: number
-  readonly target: string
+export type ForwardedCondition = Guarded<typeof isForwardedCondition>
+const isForwardedCondition = shapeOf({
+  from: isCount,
+  action: integerOf(ConditionAction.cancel, ConditionAction.release),
+  target: (value): value is string => isText(value) && value !== '',
   /** The hash of the record's key, which the target must share. */
-  readonly keyHash: number
+  keyHash: integerOf(1),
   /** When the condition reached its leader, in milliseconds since 1970. It must not act on a later message. */
-  readonly arrivedMs: number
-}
+  arrivedMs: integerOf(1)
+})
 export const forwardedMax = 2000
 
 /** What has become of a forwarded condition. If several partitions report on it, the highest value counts. */
 export const Tried = { missed: 0, unsettled: 1, found: 2 } as const
 
-/** Asks the gateway to try the conditions in the topic's other partitions. The reply is {@link ConditionsTried}. */
-export interface ForwardConditions extends Request {
+const conditionsTried = fallibleReply(
+  'signals-tried',
+  { results: [] },
+  {
+    /** A {@link Tried} for each condition. */
+    results: listOf(integerOf(0, Tried.found), forwardedMax)
+  }
+)
+
+export const remotePendingRequests = {
+  /** Counts the delayed messages without a scan of the store. */
+  'count-pending': request(fallibleReply('pending-counted', { pending: 0 }, { pending: isCount }), {}),
+  /** Asks whether any delayed message has or names an idempotency key. */
+  'find-pending-keys': request(fallibleReply('pending-keys-found', { hasKeys: false }, { hasKeys: isBoolean }), {}),
+  /** Carries out the conditions whose targets wait here. A repetition is harmless. */
+  'forwarded-signals': request(conditionsTried, { signals: listOf(isForwardedCondition, forwardedMax) })
+}
+
+export type CountPending = Declared<typeof remotePendingRequests, 'count-pending'>
+export type PendingCounted = ReplyTo<CountPending>
+export type FindPendingKeys = Declared<typeof remotePendingRequests, 'find-pending-keys'>
+export type PendingKeysFound = ReplyTo<FindPendingKeys>
+export type ForwardedConditions = Declared<typeof remotePendingRequests, 'forwarded-signals'>
+export type ConditionsTried = ReplyTo<ForwardedConditions>
+
+/** Asks the gateway to try the conditions in the topic's other partitions. */
+export interface ForwardConditions extends Request<ConditionsTried> {
   readonly kind: 'forward-signals'
   readonly topicId: TopicId
   readonly signals: readonly ForwardedCondition[]
-}
-
-/**
- * Carries out the conditions whose targets wait here. A repetition is harmless. The reply is {@link ConditionsTried}.
- */
-export interface ForwardedConditions extends Request {
-  readonly kind: 'forwarded-signals'
-  readonly signals: readonly ForwardedCondition[]
-}
-
-export interface ConditionsTried extends Reply {
-  readonly kind: 'signals-tried'
-  readonly errorCode: number
-  /** A {@link Tried} for each condition. */
-  readonly results: readonly number[]
 }
 
 /** Lists the messages that await their producer's commit or rollback, by offset. The reply is {@link HalfListed}. */
@@ -187,10 +179,4 @@ export interface HalfPollEnd extends Message {
   readonly correlation: number
 }
 
-export type PendingRequest =
-  PendingCommand |
-  PendingList |
-  CountPending |
-  FindPendingKeys |
-  ForwardedConditions |
-  HalfList
+export type PendingRequest = PendingCommand | PendingList | Declared<typeof remotePendingRequests> | HalfList

@@ -9,9 +9,22 @@
  * Requests that arrive in one event loop turn share a save, so a sender should not wait for the reply to its
  * acknowledgements before it acquires. A replica that does not lead replies NOT_LEADER_OR_FOLLOWER.
  */
+import {
+  type Guarded,
+  integerOf,
+  isAmount,
+  isBoolean,
+  isCount,
+  isText,
+  isTextOrNull,
+  listOf,
+  optional,
+  shapeOf
+} from '../../../base/encoding/guards.ts'
 import type { ActorId } from '../../../base/ids.ts'
 import type { SkipRefusal, SkipStep } from '../../../protocol/domain/share-skip.ts'
-import type { Message, Reply, Request } from '../../../runtime/actor.ts'
+import { type Declared, emptyRepliesOf, fallibleReply, request } from '../../../replication/replica/declared.ts'
+import type { Message, Reply, ReplyTo, Request } from '../../../runtime/actor.ts'
 
 /** The leader replies to every request but {@link ShareWatch} within this time. franz-go gives up after 5 s. */
 export const shareReplyMsMax = 4000
@@ -143,60 +156,66 @@ export interface ShareSkipped extends Reply {
   readonly retried?: number
 }
 
-/** Lists the keys that hold up records. The reply is {@link ShareKeysDescribed}, and empty if no member fetches. */
-export interface DescribeShareKeys extends Request {
-  readonly kind: 'share-describe-keys'
-  readonly groupId: string
-  readonly keysMax: number
-  /** The monitor gets no error texts, and its request prepares the state for its next one. */
-  readonly isMonitor?: boolean | undefined
-}
-
 /** A key, identified by its head: the oldest of its unfinished records. */
-export interface BlockedKey {
-  readonly offset: number
+export type BlockedKey = Guarded<typeof isBlockedKey>
+const isBlockedKey = shapeOf({
+  offset: isCount,
   /** The number of scanned records that wait behind the head, parked ones included. */
-  readonly waitingCount: number
-  readonly deliveryCount: number
+  waitingCount: isCount,
+  deliveryCount: isCount,
   /** The member that holds the head's lock, if it is locked. */
-  readonly memberId: string | null
+  memberId: isTextOrNull,
   /** How long ago the head first failed, or -1 if it has not failed. */
-  readonly failingMs: number
+  failingMs: (value): value is number => value === -1 || isAmount(value),
   /** The time until the head's lock or back-off ends, or 0 if it is available. */
-  readonly remainingMs: number
+  remainingMs: isAmount,
   /** For how long descriptions have found the head locked. */
-  readonly runningMs?: number | undefined
-  readonly lastError?: string | null | undefined
-}
+  runningMs: optional(isAmount),
+  lastError: optional(isTextOrNull)
+})
+
+/** The most keys that a broker may ask of another. */
+export const remoteKeysMax = 100
 
 /** Why a leader holds back the records of all keys. */
 export type WaitReason = 'window-full' | 'lock-limit' | 'inherited-lock' | 'unreadable' | 'coordinator' | 'memory'
 
-/** Brokers that do not know feature level 15 omit the optional fields, also those of the keys. */
-export interface ShareKeysDescribed extends Reply {
-  readonly kind: 'share-keys-described'
-  readonly errorCode: number
+const noKeys = { windowCount: 0, windowMax: 0, isWindowFull: false, lockCount: 0, waitReason: null, keys: [] }
+const shareKeysDescribed = fallibleReply('share-keys-described', noKeys, {
   /** The number of unfinished records that the leader tracks, and the limit on it. */
-  readonly windowCount: number
-  readonly windowMax: number
+  windowCount: isCount,
+  windowMax: isCount,
   /** Whether failing or stuck keys fill the window, or it is starved. */
-  readonly isWindowFull: boolean
+  isWindowFull: isBoolean,
   /** Whether members lack work because the window is full, while further records wait in the log. */
-  readonly isStarved?: boolean | undefined
+  isStarved: optional(isBoolean),
   /** Whether keys may be missing, because the slots of a saved state are not all scanned. */
-  readonly isLoading?: boolean | undefined
-  readonly lockCount: number
+  isLoading: optional(isBoolean),
+  lockCount: isCount,
   /** The first record that waits only for a member, or -1. */
-  readonly availableOffset?: number | undefined
+  availableOffset: optional(integerOf(-1)),
   /** The number of keys before the list was cut. */
-  readonly keyCount?: number | undefined
-  readonly parkedKeyCount?: number | undefined
-  readonly parkedCount?: number | undefined
+  keyCount: optional(isCount),
+  parkedKeyCount: optional(isCount),
+  parkedCount: optional(isCount),
   /** A {@link WaitReason}, or null if the leader holds nothing back. */
-  readonly waitReason: string | null
+  waitReason: isTextOrNull,
   /** Failing keys come first, then slow ones, and among equals those with the most waiting records. */
-  readonly keys: readonly BlockedKey[]
+  keys: listOf(isBlockedKey, remoteKeysMax)
+})
+
+export const remoteShareRequests = {
+  /** Lists the keys that hold up records. The reply is empty if no member fetches. */
+  'share-describe-keys': request(shareKeysDescribed, {
+    groupId: isText,
+    keysMax: integerOf(0, remoteKeysMax),
+    /** The monitor gets no error texts, and its request prepares the state for its next one. */
+    isMonitor: optional(isBoolean)
+  })
 }
+
+export type DescribeShareKeys = Declared<typeof remoteShareRequests>
+export type ShareKeysDescribed = ReplyTo<DescribeShareKeys>
 
 export type ShareRequest = ShareAcknowledge | ShareWatch | ShareAcquire | ShareSkip | DescribeShareKeys
 
@@ -220,13 +239,5 @@ export const emptyShareReplies = {
     hasLapsed: false,
     lastError: null
   },
-  'share-describe-keys': {
-    kind: 'share-keys-described',
-    windowCount: 0,
-    windowMax: 0,
-    isWindowFull: false,
-    lockCount: 0,
-    waitReason: null,
-    keys: []
-  }
+  ...emptyRepliesOf(remoteShareRequests)
 } as const

@@ -1,10 +1,10 @@
 /** The messages between participants and coordinators on different brokers are validated field by field. */
 import t from 'tap'
-import { remoteTransactionKinds } from '../../../../src/actors/coordinator/transactions/remote-kinds.ts'
+import { remoteKinds } from '../../../../src/broker/reactor/remote-kinds.ts'
 
 const topic = 'a'.repeat(32)
 const identity = { producerId: 5, epoch: 32_767 }
-const isValid = (message: { kind: string }): boolean => remoteTransactionKinds.get(message.kind)!.isValid(message)
+const isValid = (message: { kind: string }): boolean => remoteKinds.get(message.kind)!.isValid(message)
 
 const cases: Array<[valid: { kind: string, [field: string]: unknown }, wrong: object[]]> = [
   [

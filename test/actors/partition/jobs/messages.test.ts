@@ -1,7 +1,7 @@
 /** The validation of job messages from other brokers. */
 import t from 'tap'
 import { isRepeatable, jobRequests } from '../../../../src/actors/partition/jobs/messages.ts'
-import { remoteJobKinds } from '../../../../src/actors/partition/jobs/remote-kinds.ts'
+import { remoteKinds } from '../../../../src/broker/reactor/remote-kinds.ts'
 import { jobBounds } from '../../../../src/protocol/domain/job-bounds.ts'
 import { finishRequest, jobOf } from './kit.ts'
 
@@ -43,7 +43,7 @@ t.test('each field takes the values within its bounds, and no others', async t =
   ]
   for (const [messageWith, valid, invalid] of fields) {
     const messages: any[] = [...valid, ...invalid].map(messageWith)
-    const found = messages.map(message => remoteJobKinds.get(message.kind)!.isValid(message))
+    const found = messages.map(message => remoteKinds.get(message.kind)!.isValid(message))
     t.same(found, messages.map((_, index) => index < valid.length), String(messageWith))
   }
 })

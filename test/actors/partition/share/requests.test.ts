@@ -1,6 +1,6 @@
 /** How long requests wait at a share state, how many may, and how they end. */
 import t from 'tap'
-import { remoteShareKinds } from '../../../../src/actors/partition/share/remote-kinds.ts'
+import { remoteKinds } from '../../../../src/broker/reactor/remote-kinds.ts'
 import type { ActorId } from '../../../../src/base/ids.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { batchOf, Leader, lowerLimits } from './kit.ts'
@@ -144,7 +144,7 @@ t.test("the monitor's messages pass the checks between brokers, unless a field i
   leader.take('A', 1)
   leader.reportError('A', 0, 'failed')
   const reply = leader.describe()
-  const { isValid } = remoteShareKinds.get('share-keys-described')!
+  const { isValid } = remoteKinds.get('share-keys-described')!
   const withKey = (fields: object): object => ({ ...reply, keys: [{ ...reply.keys[0], ...fields }] })
   const replies = [reply, withKey({ failingMs: 5 }), withKey({ failingMs: -2 }), withKey({ memberId: 7 })]
   t.same(replies.map(one => isValid(one)), [true, true, false, false])

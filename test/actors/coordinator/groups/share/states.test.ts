@@ -1,6 +1,6 @@
 /** The coordinator stores share states and settings, whatever the order in which requests and commits happen. */
 import t from 'tap'
-import { remoteGroupKinds } from '../../../../../src/actors/coordinator/groups/share/remote-kinds.ts'
+import { remoteKinds } from '../../../../../src/broker/reactor/remote-kinds.ts'
 import type { TopicId } from '../../../../../src/base/ids.ts'
 import { ErrorCode } from '../../../../../src/protocol/domain/error-code.ts'
 import { groupId, join, key, Kit, leave, open, reset, save, type Sent, set, topicId } from './share-kit.ts'
@@ -146,7 +146,7 @@ t.test('a full coordinator creates no states, and lets the existing ones shrink'
 
 t.test('other brokers accept all replies, and reject malformed saves', async t => {
   const kit = new Kit()
-  const isValid = (message: { kind: string }): boolean => remoteGroupKinds.get(message.kind)!.isValid(message)
+  const isValid = (message: { kind: string }): boolean => remoteKinds.get(message.kind)!.isValid(message)
   t.ok(isValid(kit.ask('share-state-opened', open)))
   const valid = save(kit.start(), 1, '')
   t.ok([valid, kit.ask('share-state-checked', valid), kit.ask('share-state-opened', open)].every(isValid))
@@ -164,7 +164,7 @@ t.test('other brokers accept all replies, and reject malformed saves', async t =
 
 t.test('other brokers accept settings only as texts', async t => {
   const accepted = (kind: string, messages: object[]): boolean[] =>
-    messages.map(message => remoteGroupKinds.get(kind)!.isValid({ ...message, kind }))
+    messages.map(message => remoteKinds.get(kind)!.isValid({ ...message, kind }))
   const changes = ['1', null, 1].map(value => set({ a: value as string }))
   t.same(accepted('alter-group-settings', changes), [true, true, false])
   const described = [{ a: '1' }, { a: 1 }, null, 'text'].map(values => ({ values }))
