@@ -13,5 +13,5 @@ export type MainRequest =
   { readonly kind: 'mark-journal-use' } |
   /** Frees some of the disk's reserve. Only the main thread changes that file. */
   { readonly kind: 'borrow-space', readonly loan: Loan } |
-  /** This broker was removed or replaced, is a duplicate, or needs a newer version. If it is serving, it must stop. */
+  /** This broker was removed or replaced, is a duplicate, or needs another version. If it is serving, it must stop. */
   { readonly kind: 'report-removal', readonly reason: string, readonly isServing: boolean }

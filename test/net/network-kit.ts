@@ -7,6 +7,7 @@ import type { ReactorSecurity } from '../../src/broker/security/reactor-security
 import { weightLimits } from '../../src/broker/reactor/thread-budgets.ts'
 import type { Message } from '../../src/base/effect.ts'
 import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
+import { featureRange } from '../../src/protocol/domain/versions.ts'
 import {
   type BrokerImage,
   type ClusterImage,
@@ -65,7 +66,7 @@ export function brokerImage (nodeId: number, fields: Partial<BrokerImage> = {}):
 }
 
 export function clusterImage (brokers: readonly BrokerImage[], fields: Partial<ClusterImage> = {}): ClusterImage {
-  return { brokers, controller: ownNode, self: ownNode, featureLevel: 1, ...fields }
+  return { brokers, controller: ownNode, self: ownNode, featureLevel: featureRange.max, ...fields }
 }
 
 type PartitionFields = {
@@ -178,7 +179,6 @@ export class NetworkKit {
         self,
         incarnation,
         controller: controllerId,
-        groups: groupsId,
         links: options.links ?? linksId,
         runtime: this.system,
         openRights: options.security?.openRights,

@@ -8,7 +8,7 @@ import type { Battlefield } from './faults/fault-kind.ts'
 import type { GroupView } from './group-view.ts'
 import { faultKindOf, type Nemesis } from './nemesis.ts'
 import type { SimBroker } from './sim-broker.ts'
-import { newestLevel, type Shape, shapeOf } from './swarm.ts'
+import { type Shape, shapeOf } from './swarm.ts'
 import type { World } from './world.ts'
 
 /** A compacted topic with one partition, and its clients. */
@@ -49,7 +49,6 @@ export function compactedShapeOf (world: World): Shape {
   const losesLog = replicas === 3 && flush === 'always' && pick(true, false)
   return {
     ...shape,
-    level: newestLevel,
     brokers: apart || losesLog ? replicas : 4,
     replicas,
     insyncMin: Math.min(shape.insyncMin, replicas),

@@ -7,7 +7,7 @@
  */
 import { compactedShapeOf } from './compaction-shape.ts'
 import { faultKindOf } from './nemesis.ts'
-import { newestLevel, type Shape, shapeOf } from './swarm.ts'
+import { type Shape, shapeOf } from './swarm.ts'
 import { drawWorkflows } from './workflow-shape.ts'
 import type { World } from './world.ts'
 
@@ -32,7 +32,6 @@ export function denseShapeOf (world: World): Shape {
   const compaction = random.next() < compactionShare ? compactedShapeOf(world).compaction : undefined
   return {
     ...shape,
-    level: newestLevel,
     faultsMs: 2500,
     faultMsMax: 1000,
     healMs: 0,

@@ -1,13 +1,10 @@
 /** The sequences of events in which a data folder starts on another machine, with whole brokers in virtual time. */
 import t, { type Test } from 'tap'
-import { featureRange, levelFor } from '../../src/protocol/domain/versions.ts'
 import { DuplicateCheck, duplicateWaits } from '../../src/net/discovery/duplicate-brokers.ts'
-import { PeerLinks } from '../../src/net/peers/peer-links.ts'
 import { onStage, type Stage } from './fitness/stage.ts'
 import { override } from './mutations/mutation.ts'
 import { dataDir, raftAddress, type SimBroker } from './sim-broker.ts'
 import { Copies } from './duplicate-brokers.ts'
-import { adjust } from './undo.ts'
 
 interface Story {
   readonly stage: Stage
@@ -162,29 +159,4 @@ sequence('a machine restarts before its peers notice the end of its connections'
   story.original.start()
   story.stage.wait(moveMs)
   t.same(story.copies.hostsAt(story.original).sort(), hostsOf(story.stage.brokers))
-})
-
-t.test('below the level, a copy stops and a folder moves, but nothing new is stored or sent', async t => {
-  t.teardown(adjust(featureRange, { max: levelFor.duplicateBrokers - 1 }))
-  const incarnations = new Set<unknown>()
-  t.teardown(override(PeerLinks.prototype, 'join', join =>
-    function (this: PeerLinks, from, correlation, body) {
-      for (const sent of [body, this.discovered()]) incarnations.add(Reflect.get(sent, 'incarnation'))
-      join.call(this, from, correlation, body)
-    }))
-  await onStage((stage, original, witness) => {
-    const copies = new Copies(stage)
-    const duplicate = copies.of(original)
-    copies.expectToStop(duplicate)
-    t.notOk(duplicate.disk.sizes.has(markerPath))
-    original.kill()
-    duplicate.start()
-    stage.wait(moveMs)
-    t.ok(isListed({ stage, copies, original, witness }, duplicate))
-    duplicate.kill()
-    duplicate.start()
-    stage.wait(moveMs)
-    t.equal(stage.world.noted('twin-stops', duplicate.number), 1, 'its own response stops no broker')
-  })
-  t.same([...incarnations], [undefined])
 })

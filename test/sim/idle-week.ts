@@ -2,17 +2,16 @@
  * What a cluster lives through after its clients have left. All that they wrote expires, but for some delayed messages.
  *
  * ```
- *  stop -> a week passes -> start, upgraded -> logs come to rest, and are small -> stop, start -> it serves clients
+ *  stop -> a week passes -> start -> logs come to rest, and are small -> stop, start -> it serves clients
  *       -> the clocks step ahead -> a minute passes -> it serves clients on time
  * ```
  */
 import { jobsTopic } from '../../src/protocol/domain/internal-topics.ts'
-import { featureRange } from '../../src/protocol/domain/versions.ts'
 import { askForIdentity, askForOffsets, type Errand, putAndReserve, writeAndRead } from './clients/returner.ts'
 import type { SimClient } from './clients/sim-client.ts'
 import { retentionCheckMs } from './tuning.ts'
 import type { SimBroker } from './sim-broker.ts'
-import { newestLevel, type Shape } from './swarm.ts'
+import type { Shape } from './swarm.ts'
 import type { Watch } from './watch.ts'
 import type { World } from './world.ts'
 
@@ -54,8 +53,6 @@ export class IdleWeek {
     this.#world.note('week-passes', 0, () => '')
     for (const { clock } of brokers) clock.jump(idleMs)
     for (const broker of brokers) broker.configure({ logClockJumpWaitMs: retentionCheckMs })
-    // The run's tuning restores the level.
-    Object.assign(featureRange, { max: newestLevel })
     this.#startAll()
     this.#rest()
     watch.rest('partitions')

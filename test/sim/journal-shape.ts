@@ -5,7 +5,7 @@ import { journalTuning } from '../../src/storage/log/journal/thread-journals.ts'
 import { FaultyDisk, OpenFaultyFile } from '../storage/disk/faulty-disk.ts'
 import { override } from './mutations/mutation.ts'
 import { faultKindOf } from './nemesis.ts'
-import { newestLevel, type Shape, shapeOf } from './swarm.ts'
+import { type Shape, shapeOf } from './swarm.ts'
 import { adjust, undoAll } from './undo.ts'
 import type { World } from './world.ts'
 
@@ -111,7 +111,6 @@ export function journalShapeOf (world: World): Shape {
   return {
     ...shape,
     ...features,
-    level: newestLevel,
     faultsMs: 4000,
     faultMsMax: 600,
     healMs: 0,

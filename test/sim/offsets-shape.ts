@@ -3,13 +3,11 @@
  * would conceal a wrong end offset. For 6 s, elections, moves, DeleteRecords, delayed messages and compaction add
  * hidden batches to it, while transactions overlap, retention empties logs and brokers restart. Consumers of both
  * isolation levels wait at the end, seek back and read from followers. Finally they must reach the end, and everything
- * is deleted twice. Most seeds shrink the index of hidden runs so that it is pruned, and some begin at level 13 and
- * upgrade.
+ * is deleted twice. Most seeds shrink the index of hidden runs so that it is pruned.
  */
-import { featureRange, levelFor } from '../../src/protocol/domain/versions.ts'
-import { type FaultKind, faultKindOf } from './nemesis.ts'
+import { faultKindOf } from './nemesis.ts'
 import { shapeOfScenario } from './scenarios/scenario.ts'
-import { newestLevel, type Shape } from './swarm.ts'
+import type { Shape } from './swarm.ts'
 import type { World } from './world.ts'
 
 /** A topic with few messages, and its clients. All pauses are means, and Infinity leaves that client out. */
@@ -32,21 +30,6 @@ export interface SparseShape {
 
 /** The other seeds have one broker, which costs a fraction. */
 const clusterShare = 0.6
-/** The share of seeds that begin at the level before visible offsets. */
-const upgradeShare = 0.15
-
-/** All brokers restart, and then support the newest level. The run's tuning restores the product's value. */
-const upgrade: FaultKind = {
-  name: 'upgrade',
-  lastsMs: 100,
-  begin: ({ brokers }) => {
-    for (const broker of brokers) broker.kill()
-    Object.assign(featureRange, { max: newestLevel })
-    return () => {
-      for (const broker of brokers) broker.start()
-    }
-  }
-}
 
 export function offsetsShapeOf (world: World): Shape {
   const random = world.random('offsets')
@@ -59,12 +42,10 @@ export function offsetsShapeOf (world: World): Shape {
     flush === 'always' ? pick('crash', 'crash', 'failed-sync', 'failed-io', apart ? 'crash' : 'blackout') : 'kill',
     apart ? pick('stop', 'slow-disk') : pick('isolated', 'isolated', 'mute', 'pause', 'slow-disk')
   ]
-  const upgrades = random.next() < upgradeShare
-  const faults = [...kinds.map(faultKindOf), ...upgrades ? [upgrade] : []]
+  const faults = kinds.map(faultKindOf)
   return shapeOfScenario({
     shape: {
       ...sparseBase,
-      level: upgrades ? levelFor.visibleOffsets - 1 : newestLevel,
       apart,
       brokers: apart ? 1 : 3,
       flush,

@@ -59,7 +59,7 @@ export function shapeLine (shape: Shape): string {
     diskMs,
     weather
   } = shape
-  return `level ${shape.level}, faults for ${shape.faultsMs / 1000} s, pings every ${shape.pingMs} ms, ` +
+  return `faults for ${shape.faultsMs / 1000} s, pings every ${shape.pingMs} ms, ` +
     `${apart ? `${brokers} brokers apart` : `cluster of ${brokers}`}, ${partitions} partitions x ${replicas}` +
     `${deduplicated ? ', deduplicated' : ''}${ordered ? ', ordered' : ''}, flush ${flush}, ` +
     `${producers.length} producers, ${consumers} consumers, ${

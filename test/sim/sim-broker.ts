@@ -27,7 +27,6 @@ import { storePointerOf, DataDirectory } from '../../src/storage/disk/data-direc
 import { PeerCalls } from '../../src/net/peers/peer-calls.ts'
 import {
   controllerName,
-  groupsName,
   listenerName,
   peersName,
   votesName,
@@ -397,7 +396,6 @@ export class SimBroker {
     await place(votesName, { type: 'votes' })
     await Promise.all([
       place(controllerName, { type: 'controller' }),
-      place(groupsName, { type: 'groups' }),
       ...onAll(wheelName, { type: 'wheel' }),
       ...raft === undefined ? [] : onAll(peersName, { type: 'peers', listen: { ...raft.bind, reusePort } }),
       ...onAll(thread => listenerName('default', thread), { type: 'listener', name: 'default', ...client, reusePort })

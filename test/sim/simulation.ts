@@ -12,7 +12,6 @@ import {
   jobsTopic,
   transactionsTopic
 } from '../../src/protocol/domain/internal-topics.ts'
-import { firstFeatureLevel } from '../../src/protocol/domain/versions.ts'
 import { journalTuning } from '../../src/storage/log/journal/thread-journals.ts'
 import { check } from '../system/cluster/checker.ts'
 import { ArchiveJudge } from './archive/archive-judge.ts'
@@ -508,45 +507,35 @@ export class Simulation {
       })
     let created = 0
     const admin = new Admin(client('admin'), ledger)
-    // A cluster that has topics when its level rises has its groups in memory for a while, and loses them with their
-    // broker.
-    const { level } = shape
-    const whenRaised = (then: () => void): void => level === firstFeatureLevel ? then() : admin.awaitLevel(level, then)
-    whenRaised(() =>
-      admin.createTopic({
-        partitions: shape.partitions,
+    admin.createTopic({
+      partitions: shape.partitions,
+      replicas: shape.replicas,
+      configs: [
+        { name: 'min.insync.replicas', value: String(shape.insyncMin) },
+        ...shape.deduplicated ? dedupSettings : []
+      ]
+    }, () => {
+      created++
+    })
+    if (delays !== undefined) {
+      const delaysAdmin = new Admin(client('admin-delays', delaysTopic), ledger)
+      delaysAdmin.createTopic({
+        partitions: shape.delays!.partitions,
         replicas: shape.replicas,
-        configs: [
-          { name: 'min.insync.replicas', value: String(shape.insyncMin) },
-          ...shape.deduplicated ? dedupSettings : []
-        ]
+        configs: [{ name: 'min.insync.replicas', value: String(shape.insyncMin) }, ...delaysSettings(shape.delays!)]
       }, () => {
         created++
       })
-    )
-    if (delays !== undefined) {
-      const delaysAdmin = new Admin(client('admin-delays', delaysTopic), ledger)
-      whenRaised(() =>
-        delaysAdmin.createTopic({
-          partitions: shape.delays!.partitions,
-          replicas: shape.replicas,
-          configs: [{ name: 'min.insync.replicas', value: String(shape.insyncMin) }, ...delaysSettings(shape.delays!)]
-        }, () => {
-          created++
-        })
-      )
     }
     if (transactions !== undefined) {
       const transfersAdmin = new Admin(client('admin-transfers', transfersTopic), ledger)
-      whenRaised(() =>
-        transfersAdmin.createTopic({
-          partitions: shape.transactions!.partitions,
-          replicas: shape.replicas,
-          configs: [{ name: 'min.insync.replicas', value: String(shape.insyncMin) }]
-        }, () => {
-          created++
-        })
-      )
+      transfersAdmin.createTopic({
+        partitions: shape.transactions!.partitions,
+        replicas: shape.replicas,
+        configs: [{ name: 'min.insync.replicas', value: String(shape.insyncMin) }]
+      }, () => {
+        created++
+      })
     }
     const compactedAdmin = client('admin-compacted', compactedTopic)
     const compactedGroup = (): GroupView | undefined => this.#watch.groupIn(`${compactedAdmin.topicId}-0`)
@@ -567,7 +556,7 @@ export class Simulation {
       const learnId = (): void => {
         if (compactedAdmin.topicId === '') compactedAdmin.refresh(learnId)
       }
-      whenRaised(() => new Admin(compactedAdmin, ledger).createTopic(wish, learnId))
+      new Admin(compactedAdmin, ledger).createTopic(wish, learnId)
     }
     if (compacted !== undefined && shape.changePauseMs !== Infinity) {
       operators.push(new Operator({
@@ -582,15 +571,15 @@ export class Simulation {
     }
     const workflows = shape.workflows && new Workflows({ shape, brokers: members, client, ledger, watch: this.#watch })
     if (workflows !== undefined) {
-      whenRaised(() => workflows.prepare())
+      workflows.prepare()
       operators.push(...mover('conditions', conditionsTopic, [0]))
     }
     const sparse = shape.sparse && new Sparse({ shape, brokers: members, client, watch: this.#watch })
-    if (sparse !== undefined) whenRaised(() => sparse.prepare())
+    if (sparse !== undefined) sparse.prepare()
     const backups = this.#backups = shape.backups &&
       new Backups({ world, shape, brokers: members, client, ledger, watch: this.#watch })
     if (backups !== undefined) {
-      whenRaised(() => backups.prepare())
+      backups.prepare()
       operators.push(...mover('output', outputTopic, [0, 1]), ...mover('jobs', jobsTopic.name, [0], internal))
     }
     const probes = keys.map((_, partition) => new Producer({
@@ -620,7 +609,7 @@ export class Simulation {
       replicas: Math.min(members.length, 3),
       configs: shape.deduplicated ? dedupSettings : []
     }
-    for (const pruner of pruners) whenRaised(() => prunerAdmin.createTopic(pruned, () => pruner.start()))
+    for (const pruner of pruners) prunerAdmin.createTopic(pruned, () => pruner.start())
     let last: LastReader | undefined
     return {
       name,

@@ -21,9 +21,7 @@
  * one partition folder is lost, and only with three or more replicas.
  */
 import type { BrokerConfig } from '../../src/config/config.ts'
-import { jobsTopic, transactionsTopic } from '../../src/protocol/domain/internal-topics.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
-import { featureRange, firstFeatureLevel, levelFor } from '../../src/protocol/domain/versions.ts'
 import type { ArchiveShape } from './archive/archive-shape.ts'
 import type { BackupsShape } from './backups/backup-shape.ts'
 import type { CompactionShape } from './compaction-shape.ts'
@@ -129,8 +127,6 @@ export interface Schedule {
 }
 
 export interface Shape extends Schedule {
-  /** The highest feature level that the brokers support. */
-  readonly level: number
   /** After the last reader, the cluster lives through an idle week: see `idle-week.ts`. */
   readonly ages: boolean
   /** The least growth of a coordinator's log between two snapshots. */
@@ -203,10 +199,7 @@ export interface Shape extends Schedule {
 }
 
 type Features = Pick<Shape, 'deduplicated' | 'ordered' | 'groups' | 'delays' | 'jobs' | 'transactions'>
-type BasicShape = Omit<Shape, keyof Features | 'level' | 'internalPartitions' | 'ages'>
-
-/** A run takes a copy, because it lowers the product's own value. */
-export const newestLevel: number = featureRange.max
+type BasicShape = Omit<Shape, keyof Features | 'internalPartitions' | 'ages'>
 
 /** Faults follow each other closely, and most events are work instead of heartbeats. */
 export const shortSchedule: Schedule = { faultsMs: 12_000, healMs: 1000, faultMsMax: 5000, operationsMin: 200 }
@@ -215,8 +208,6 @@ const longSchedule: Schedule = { faultsMs: 45_000, healMs: 15_000, faultMsMax: 1
 
 /** The share of seeds on the long schedule. */
 const longShare = 0.05
-/** The share of seeds that draw any level at which their clients can work; all others run at the newest. */
-const anyLevelShare = 0.25
 /** The share of seeds with all 16 partitions of the internal topics, which are most of the work of such a run. */
 const allPartitionsShare = 0.03
 /** The share of seeds that end with an idle week. */
@@ -237,7 +228,7 @@ const workflowsShare = 0.2
 const transactionsShare = 0.2
 /** Of all seeds, those in which the topic leaves out messages that come again. */
 const deduplicatedShare = 0.15
-/** Of those, which work at a feature level that has both, the ones with message groups. */
+/** Of those, the ones with message groups. */
 const orderedShare = 0.7
 
 export function shapeOf (world: World): Shape {
@@ -254,7 +245,6 @@ export function shapeOf (world: World): Shape {
   const shape = {
     ...lookIntoCorners(drawShape(world.random('shape'), schedule), world.random('corners')),
     ...features,
-    level: drawLevel(world.random('level'), lowestLevelOf(features)),
     ages: world.random('ages').next() < agesShare,
     internalPartitions: world.random('internal-partitions').next() < allPartitionsShare ? 16 : 2
   }
@@ -267,26 +257,10 @@ function withWorkflows (shape: Shape, random: RandomSource): Shape {
   return {
     ...shape,
     workflows: drawWorkflows(random, 200 + 400 * random.next()),
-    level: newestLevel,
     ages: false,
     brokers: shape.apart ? 1 : shape.brokers,
     faults: [...shape.faults, ...dateFaults.filter(() => random.next() < 0.3)]
   }
-}
-
-/** The lowest feature level at which the clients of a run can work. */
-function lowestLevelOf ({ deduplicated, groups, delays, jobs, transactions }: Features): number {
-  if (deduplicated) return levelFor.dedup
-  if (transactions !== undefined) return transactionsTopic.level
-  if (jobs !== undefined) return jobsTopic.level
-  if (delays !== undefined) return levelFor.pending
-  return groups === undefined ? firstFeatureLevel : levelFor.internalTopics
-}
-
-/** The level before the newest is drawn most often: every cluster works at it during an upgrade. */
-function drawLevel (random: RandomSource, lowest: number): number {
-  if (random.next() >= anyLevelShare) return newestLevel
-  return Math.max(lowest, newestLevel - 1 - Math.floor(random.next() ** 2 * (newestLevel - firstFeatureLevel)))
 }
 
 /** From a chance of its own: what a seed without groups does, it did before there were any. */

@@ -1,7 +1,6 @@
 /** Sets the product's limits and intervals as a run's shape says. */
 import { retentionTiming } from '../../src/actors/partition/maintenance.ts'
 import { groupsTopic, transactionsTopic } from '../../src/protocol/domain/internal-topics.ts'
-import { featureRange } from '../../src/protocol/domain/versions.ts'
 import { cleanerSpace } from '../../src/storage/log/compaction/log-compaction.ts'
 import { scrubTiming } from '../../src/storage/maintenance/scans.ts'
 import { keptRuns } from '../../src/storage/log/hidden-runs.ts'
@@ -29,7 +28,6 @@ export function tune (world: World, brokers: readonly SimBroker[], shape: Shape)
   const extendsTimeouts = (shape.endless ?? shape.burst) !== undefined ||
     (shape.faultCount > 0 && world.random('patience').next() < 0.5)
   return undoAll(
-    adjust(featureRange, { max: shape.level }),
     adjust(livenessTiming, { beatMs: shape.pingMs, ...!extendsTimeouts && { extendedMsMax: 0 } }),
     adjust(groupsTopic, { partitions: shape.internalPartitions }),
     adjust(transactionsTopic, { partitions: shape.internalPartitions }),

@@ -5,7 +5,6 @@
  */
 import { basename, dirname } from 'node:path'
 import type { Offset } from '../../src/base/ids.ts'
-import { levelFor } from '../../src/protocol/domain/versions.ts'
 import { CompactionGenerations } from '../../src/replication/replica/compaction-generations.ts'
 import { Replica } from '../../src/replication/replica/replica.ts'
 import { HardStateStore } from '../../src/storage/disk/hard-state-store.ts'
@@ -93,8 +92,7 @@ export class Watch {
     })
     this.#invariants = [...more, ...judges, this.workflows]
     this.#observed = listenersOf(this.#invariants)
-    const isUpgraded = shape.level >= levelFor.visibleOffsets
-    this.responses = new ResponseWatch(world, this.#observed, folder => this.groupIn(folder), isUpgraded)
+    this.responses = new ResponseWatch(world, this.#observed, folder => this.groupIn(folder), true)
     this.onAcknowledged = (topicId, partition, batch) => {
       const group = this.#byKey.get(`${topicId}-${partition}`)
       if (group !== undefined) {

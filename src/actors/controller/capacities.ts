@@ -3,8 +3,7 @@
  * every few seconds, so a newly elected controller already knows it, even of a broker that has stopped since.
  *
  * A report that is lost, late or doubled leaves an older figure in force until the next one. That can change only
- * whether a request is refused, and nothing that is stored. An upgraded cluster sends no reports before feature level
- * 15, so only the active controller's own broker is checked there.
+ * whether a request is refused, and nothing that is stored.
  */
 import type { MemberId } from '../../base/ids.ts'
 import type { MetadataState } from './metadata/state.ts'

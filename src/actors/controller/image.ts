@@ -155,7 +155,8 @@ export function clusterImage (
     })),
     controller: nodeOf(controller, state),
     self: self.nodeId,
-    featureLevel: state.featureLevel,
+    // Just after a start, the record that has raised the level may not be known to be committed.
+    featureLevel: Math.max(state.featureLevel, self.registration.features.min),
     othersRetention: othersRetention(state, self.member),
     placement: placementImage(state, self.replica.configuration.voters),
     ...self.lag?.isBehind === true && { isBehind: true },

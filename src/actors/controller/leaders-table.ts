@@ -22,7 +22,7 @@ export interface Leadership {
   readonly saidAt: number
   /** The leader's thread, if clients can connect to that thread directly. */
   readonly thread?: number | undefined
-  /** The replica that holds up a move which has stalled. Since feature level 16. */
+  /** The replica that holds up a move which has stalled. */
   readonly stalledOn?: MemberId
   /** The offset of the newest committed deletion of records, for the followers that are out of sync. */
   readonly deletedEnd?: number

@@ -103,6 +103,10 @@ export class LocalReplicas {
     this.#trusted = options.peers.length === 0
   }
 
+  get isRunning (): boolean {
+    return this.#running
+  }
+
   actorOf (topicId: TopicId, partition: number): ActorId {
     const local = this.#local.get(topicId)?.get(partition)
     return local?.stage === 'here' ? local.actor : noActor

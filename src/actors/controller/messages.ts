@@ -72,7 +72,7 @@ export interface TopicsDeleted extends Reply {
 /** The reply is {@link ProducerIdAllocated}, with an id that was never allocated before. */
 export interface AllocateProducerId extends Request {
   readonly kind: 'allocate-producer-id'
-  /** Asks for this many consecutive ids, of which the reply names the first. Since feature level 15. */
+  /** Asks for this many consecutive ids, of which the reply names the first. */
   readonly count?: number
 }
 
@@ -102,7 +102,7 @@ export interface SlotsAssigned extends Reply, Outcome {
   readonly kind: 'slots-assigned'
   /** The partition that each requested slot (a hash bucket of message groups) is assigned to. */
   readonly partitions: readonly number[]
-  /** The version of the table that maps slots to partitions. Below feature level 13 it is omitted, and counts as 0. */
+  /** The version of the table that maps slots to partitions. It is omitted if it is 0. */
   readonly generation?: number
 }
 
@@ -178,7 +178,7 @@ export interface BrokerConfigRequest extends Omit<ConfigRequest, 'topic'> {
 export interface AlterConfigs extends Request {
   readonly kind: 'alter-configs'
   readonly topics: readonly ConfigRequest[]
-  /** The changes to broker settings. Supported since feature level 9. */
+  /** The changes to broker settings. */
   readonly brokers?: readonly BrokerConfigRequest[]
   readonly validateOnly: boolean
 }
@@ -189,7 +189,7 @@ export interface ConfigsAltered extends Reply {
   readonly results: readonly NamedResult[]
 }
 
-/** Changes users, ACLs or quotas, since feature level 10. {@link SecurityAltered} is the reply, once durable. */
+/** Changes users, ACLs or quotas. {@link SecurityAltered} is the reply, once durable. */
 export interface AlterSecurity extends Request {
   readonly kind: 'alter-security'
   /** The principal of the client. */

@@ -7,7 +7,7 @@ import type { Outcome } from './outcome.ts'
 
 /**
  * Stores a silence, which mutes matching alerts for a time. If its end time equals its start time, the stored silence
- * with the same id is removed instead. Since feature level 12. The reply is {@link SilenceAltered}.
+ * with the same id is removed instead. The reply is {@link SilenceAltered}.
  */
 export interface AlterSilence extends Request {
   readonly kind: 'alter-silence'
@@ -18,7 +18,7 @@ export interface SilenceAltered extends Reply, Outcome {
   readonly kind: 'silence-altered'
 }
 
-/** Changes limits of a quota for names. Since feature level 18. The reply is {@link NoteDecided}. */
+/** Changes limits of a quota for names. The reply is {@link NoteDecided}. */
 export interface AlterPrefixQuota extends Request {
   readonly kind: 'alter-prefix-quota'
   readonly name: string
@@ -26,11 +26,10 @@ export interface AlterPrefixQuota extends Request {
   readonly changes: StoredQuota['limits']
 }
 
-/** Records a finished backup, unless a newer one is known. Since feature level 14. The reply is {@link NoteDecided}. */
+/** Records a finished backup, unless a newer one is known. The reply is {@link NoteDecided}. */
 export interface NoteBackup extends Request {
   readonly kind: 'note-backup'
   readonly backup: BackupNote
-  /** Since feature level 15. */
   readonly place?: NotedStore
   /** The time on the requesting broker, because the controller has no wall clock. */
   readonly nowMs: number

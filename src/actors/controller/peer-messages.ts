@@ -78,7 +78,7 @@ export interface CapacityReport extends Message {
   readonly remedy: string
 }
 
-/** Says that the sender is short of memory, or has recovered. Since feature level 17. */
+/** Says that the sender is short of memory, or has recovered. */
 export interface FullnessReport extends Message {
   readonly kind: 'fullness-report'
   readonly fullness: Fullness

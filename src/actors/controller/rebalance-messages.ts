@@ -10,7 +10,7 @@ export interface NamedMove {
   readonly replicas: readonly NodeId[]
 }
 
-/** Changes or describes the planned moves. Since feature level 15. The reply is {@link RebalanceDescribed}. */
+/** Changes or describes the planned moves. The reply is {@link RebalanceDescribed}. */
 export interface Rebalance extends Request {
   readonly kind: 'rebalance'
   /** Moves to add to the plan. Each replaces an earlier one of the same partition. */

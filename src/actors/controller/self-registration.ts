@@ -6,7 +6,7 @@ import type { Respond } from './replies.ts'
 import type { BrokerBeat } from './peer-messages.ts'
 import type { MetadataState } from './metadata/state.ts'
 import type { ControllerOptions } from './options.ts'
-import { atLevel, isCurrent, type RegisterBroker } from './registration.ts'
+import { isCurrent, type RegisterBroker } from './registration.ts'
 
 export class SelfRegistration {
   readonly #options: ControllerOptions
@@ -29,22 +29,11 @@ export class SelfRegistration {
 
   /**
    * Whether this broker has caught up with what was committed when it started, is registered with its current data
-   * folder and feature levels, and has compared its clock.
+   * folder, and has compared its clock.
    */
   get isReady (): boolean {
-    return this.#options.replica.established && this.isMember && this.#isLevelKnown &&
+    return this.#options.replica.established && this.isMember &&
       (this.#hasComparedClock ||= this.#options.clock.isCompared)
-  }
-
-  /**
-   * Whether the cluster's metadata has the highest feature level that this broker supports. After an upgrade, the
-   * active controller must learn that level before it puts the broker back in service; see `Active.beat`. Also true if
-   * the broker is not registered yet, as in a new cluster.
-   */
-  get #isLevelKnown (): boolean {
-    const { nodeId, registration } = this.#options
-    const known = this.#state.brokers.get(nodeId)
-    return known === undefined || known.features.max === registration.features.max
   }
 
   get isFenced (): boolean {
@@ -60,8 +49,7 @@ export class SelfRegistration {
    * lost. The request is idempotent.
    */
   register (request: (registration: RegisterBroker, respond: Respond) => void): void {
-    const { nodeId, member, info } = this.#options
-    const registration = atLevel(this.#options.registration, this.#state.featureLevel)
+    const { nodeId, member, registration, info } = this.#options
     const isRegistered = (): boolean => isCurrent(this.#state.brokers.get(nodeId), member, registration)
     if (isRegistered()) return
     request({ kind: 'register-broker', nodeId, member, body: registration }, reply => {

@@ -7,7 +7,7 @@
  *  0 crc32c of the rest u32 | 4 format version u32 | 8 date f64 | 16 eight waits: jump f64, time left f64, or zeros
  *  144 crc32c of the rest u32 | 148 eight gaps: from f64, until f64, or zeros
  * ```
- * The second line exists only once there has been a gap, and since feature level 17.
+ * The second line exists only once there has been a gap.
  */
 import { join } from 'node:path'
 import { crc32c } from '../../base/encoding/crc32c.ts'

@@ -78,7 +78,6 @@ export class Floor {
     return peers.filter(({ offsetMs, isConfirmed, estimate }) => {
       // A peer whose last run had a date in the future doubts its right clock until this broker confirms it.
       if (!this.#isStale && agrees(offsetMs, own)) return true
-      // A peer below feature level 17 does not say that its clock is stale.
       return estimate === undefined && isPossible(offsetMs) && (isConfirmed || offsetMs >= least)
     })
   }

@@ -17,7 +17,6 @@ export function topicCatalog (current: () => Gateway | undefined): TopicCatalog 
       const image = current()?.metadata.byId(topicId)?.partitions[partition]
       return `${image?.leader}/${image?.thread}`
     },
-    featureLevel: () => current()!.metadata.cluster.featureLevel,
     // A lower retention takes effect once the last broker has restarted with it, or has been removed. Below feature
     // level 15 no registration has one, so every other broker counts with the default.
     offsetsRetentionMs: () => {

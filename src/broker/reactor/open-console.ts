@@ -1,6 +1,6 @@
 /** Sets up a thread's HTTP entry point for the web console. The first request for the console loads this module. */
 import type { HostPort } from '../../base/address.ts'
-import { protocolRange } from '../../protocol/domain/versions.ts'
+import { featureRange, protocolRange } from '../../protocol/domain/versions.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { ConsoleGate, type ConsoleGateDependencies } from '../../net/http/console/console-gate.ts'
 import { DialPort, type DialTargets } from '../../net/http/console/dial-port.ts'
@@ -106,7 +106,8 @@ function route (
     to: broker.member,
     purpose: Purpose.client,
     thread: 0,
-    caller
+    caller,
+    features: featureRange
   })
   return {
     kind: 'elsewhere',

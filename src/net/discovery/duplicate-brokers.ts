@@ -3,8 +3,8 @@
  * copy of that broker's data folder. The process that responds at the registered address keeps its place. Only such a
  * response proves a duplicate, because silence is also what a folder finds after a move.
  *
- * A peer that sends no incarnation is trusted, because it may have yet to learn the feature level. If a response to
- * `discover` has none, another advertised address is the proof, so a copy also stops beside an older original.
+ * A broker of version 0.7.0 tells its incarnation only once it has read its metadata log. Until then it is trusted, and
+ * in its response to `discover`, another advertised address is the proof.
  */
 import { join } from 'node:path'
 import { formatAddress, type HostPort } from '../../base/address.ts'
@@ -24,7 +24,7 @@ export const duplicateWaits = {
 /** A wait is counted in steps, so that the time in which this thread cannot read its sockets hardly counts. */
 const stepMs = 25
 
-/** A process of a broker. It tells its incarnation only once it knows that the feature level allows that. */
+/** A process of a broker. */
 export interface Run {
   readonly directoryId: string
   readonly incarnation?: number | undefined
@@ -66,8 +66,6 @@ export interface DuplicateCheckOptions {
   /** All brokers, as this folder's metadata has them. */
   readonly brokers: readonly RegisteredBroker[]
   readonly dataDir: string
-  /** Whether the feature level allows `meta/copy-of`. */
-  readonly mayMark: boolean
   readonly io: {
     readonly calls: Pick<PeerCalls, 'discover'>
     readonly disk: Disk
@@ -110,11 +108,11 @@ export class DuplicateCheck {
 
   /** If both processes advertise one address, there is no marker, because nothing shows which folder is the newer. */
   async stop (reason: string): Promise<void> {
-    const { mayMark, io: { disk } } = this.#options
+    const { disk } = this.#options.io
     const original = originalIn(reason) ?? formatAddress(this.#registered)
     const isStale = original !== formatAddress(this.#registered)
     const marker = new TextEncoder().encode(original)
-    if ((this.#hasMoved || isStale) && mayMark) await replaceWhole(disk, this.#markerPath, [marker]).catch(() => {})
+    if (this.#hasMoved || isStale) await replaceWhole(disk, this.#markerPath, [marker]).catch(() => {})
     this.#options.stop(isStale ? this.#staleReason(original) : reason)
   }
 

@@ -35,6 +35,7 @@ import {
   type Joined,
   marked,
   mixUp,
+  noBackup,
   type Origin,
   unmarkedId
 } from './membership.ts'
@@ -86,17 +87,18 @@ export class ListedBrokers {
   }
 
   /** Founders must restore the same backup, or none. Otherwise equal offsets and terms would hold different batches. */
-  namesSameBackup ({ backupId }: Origin): boolean {
-    return backupId === marked(this.#self.restore).backupId
+  namesSameBackup (other: Discovered): boolean {
+    const { restore } = this.#self
+    return other.backupId === marked(isMember(other) ? restore : restore ?? noBackup).backupId
   }
 
   /** @throws DiscoveryError  if another founder restores a different backup, or runs another release */
-  #checkBackup (other: Discovered): void {
+  #checkFounder (other: Discovered): void {
     if (this.namesSameBackup(other)) return
-    if (unmarkedId(other) === this.#self.restore?.backupId) {
+    if (backupText(other) === backupText(this.#self.restore)) {
       throw new DiscoveryError(
-        `the broker at ${where(other)} began its restore with another version of RingMQ: ` +
-          'restore with the same version on all first brokers, and upgrade afterwards'
+        `the broker at ${where(other)} runs another version of RingMQ: ` +
+          'start all first brokers of a new or restored cluster on the same version, and upgrade afterwards'
       )
     }
     throw new DiscoveryError(
@@ -134,7 +136,7 @@ export class ListedBrokers {
       member: 0,
       nodeId: 0,
       founders: [],
-      ...marked(this.#self.restore),
+      ...marked(this.#self.restore ?? noBackup),
       ...this.#forRestore
     }
   }
@@ -204,7 +206,7 @@ export class ListedBrokers {
           `cluster ${clusterId} was founded with this data_dir as node_id "${founder.nodeName}": start it with that`
         )
       }
-      this.#checkBackup(members[0]!)
+      this.#checkFounder(members[0]!)
       const { nodeId, member } = founder
       return { clusterId: clusterId!, nodeId, member, founders, peers: [], ...marked(this.#self.restore) }
     }
@@ -286,7 +288,7 @@ export class ListedBrokers {
           } here and ${one.endpoints.join(',') || 'empty'} there`
         )
       } else {
-        if (isListed) this.#checkBackup(one)
+        if (isListed) this.#checkFounder(one)
         brokers.push({
           endpoint,
           nodeName: one.nodeName,
@@ -311,5 +313,5 @@ export class ListedBrokers {
 const isMember = (results: ProbeResult): results is Discovered =>
   typeof results !== 'string' && results.clusterId !== undefined && results.member > 0
 const backupText = (origin: Origin = {}): string =>
-  origin.backupId === undefined ? 'no backup' : `backup ${unmarkedId(origin)}`
+  (unmarkedId(origin) ?? noBackup.backupId) === noBackup.backupId ? 'no backup' : `backup ${unmarkedId(origin)}`
 const where = (address: HostPort): string => formatAddress(address)

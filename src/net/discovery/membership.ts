@@ -13,11 +13,14 @@ export interface Origin {
 export const originOf = ({ backupId }: Origin = {}): Origin => backupId === undefined ? {} : { backupId }
 
 /**
- * Each release restores a backup in its own way, so founders add their highest feature level to the backup's id.
- * A field of its own would not stop a founder of version 0.3, which compares only the id.
+ * Founders must run the same release, so they add their feature levels to the backup's id. A field of its own would not
+ * stop a founder of an earlier release, which compares only the id.
  */
 export const marked = ({ backupId }: Origin = {}): Origin =>
-  backupId === undefined ? {} : { backupId: `${backupId}_level-${featureRange.max}` }
+  backupId === undefined ? {} : { backupId: `${backupId}_level-${featureRange.min}${featureRange.max}` }
+
+/** Stands in for the backup of a cluster that begins empty, while its founders compare their releases. */
+export const noBackup = { backupId: 'none' } as const
 
 export const unmarkedId = ({ backupId }: Origin): string | undefined => backupId?.replace(/_level-\d+$/, '')
 

@@ -19,11 +19,11 @@ export interface Discovered extends HostPort {
   readonly member: number
   readonly nodeId: number
   readonly founders: readonly Founder[]
-  /** Identifies the process of a running member. Since feature level 17. */
+  /** Identifies the process of a running member. */
   readonly incarnation?: number
   /** The backup from which a member's cluster was restored, or which a broker without a cluster wants to restore. */
   readonly backupId?: string
-  /** The rack of a broker that wants to restore a backup. Since feature level 16, which all such founders share. */
+  /** The rack of a broker that wants to restore a backup. */
   readonly rack?: string
   /** The defaults of topics that the configuration of such a broker names. */
   readonly topicDefaults?: Readonly<Record<string, string>>
@@ -31,9 +31,9 @@ export interface Discovered extends HostPort {
 
 /** The registration that a joining broker sends to the controller. A repeated request gets the same ids. */
 export interface JoinRequest extends BrokerRegistration {
-  /** If set, and another broker has replaced this one, the replacement keeps the node id. Since feature level 14. */
+  /** If set, and another broker has replaced this one, the replacement keeps the node id. */
   readonly yields?: boolean
-  /** Identifies the process of a returning member. Since feature level 17. */
+  /** Identifies the process of a returning member. */
   readonly incarnation?: number
 }
 

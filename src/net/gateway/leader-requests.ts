@@ -6,7 +6,7 @@ import type { MetadataRead } from '../../actors/controller/messages.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { groupPartition } from '../../protocol/domain/group-partition.ts'
 import type { ActorId } from '../../base/ids.ts'
-import { groupsTopic, isClosed, transactionsTopic } from '../../protocol/domain/internal-topics.ts'
+import { groupsTopic, transactionsTopic } from '../../protocol/domain/internal-topics.ts'
 import type { AskLeader, Place, TopicUnknown } from '../../replication/replica/link-messages.ts'
 import { type Reply, undeliverable } from '../../runtime/actor.ts'
 import type { ActorRequest } from './actor-request.ts'
@@ -56,7 +56,7 @@ function findLeader (metadata: MetadataCache, place: Place): Leader | undefined 
   }
   if ('groupId' in place) {
     const topic = metadata.byName(groupsTopic.name)
-    if (topic === undefined || isClosed(topic)) return undefined
+    if (topic === undefined) return undefined
     return leaderOf(metadata, topic, groupPartition(place.groupId, topic.partitions.length))
   }
   const index = 'transactions' in place

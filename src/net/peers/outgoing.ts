@@ -79,7 +79,7 @@ export interface OutgoingHost {
   sent(bytes: number): void
   dropped(frames: number): void
   opened(link: Outgoing): void
-  /** Called for each further welcome, which may be the first with an incarnation if the feature level has risen. */
+  /** Called for each further welcome, which may be the first with an incarnation if the peer was still starting. */
   confirmed(link: Outgoing): void
   /** Called when a peer has found another process at this broker's registered address. */
   rejectedAsDuplicate(reason: string): void

@@ -55,16 +55,6 @@ export function internalConfig ({ holds, config }: InternalTopic): Readonly<Reco
   return { [mark]: holds, 'cleanup.policy': '', ...config }
 }
 
-/**
- * The setting that marks a topic into which groups are still being migrated. The topic must not be used until the
- * setting is removed.
- */
-const closed = 'ringmq.closed'
-export const closedConfig = (topic: InternalTopic): Readonly<Record<string, string>> => ({
-  ...internalConfig(topic),
-  [closed]: 'true'
-})
-
 type Configured = { readonly config: Readonly<Record<string, string>> }
 
 /** Returns the kind of state in an internal topic (groups, jobs or transactions), or undefined for a user topic. */
@@ -72,7 +62,8 @@ export const heldBy = ({ config }: Configured): string | undefined => config[mar
 
 export const isInternal = (topic: Configured): boolean => heldBy(topic) !== undefined
 
-export const isClosed = ({ config }: Configured): boolean => config[closed] !== undefined
+/** Whether consumer groups were being moved from a broker's memory into this topic, as the upgrades of 0.1 did. */
+export const isClosed = ({ config }: Configured): boolean => config['ringmq.closed'] !== undefined
 
 /** Returns the internal topic with this name, or undefined if the name is free for users. */
 export const internalTopic = (name: string): InternalTopic | undefined =>

@@ -134,7 +134,6 @@ export class BrokerNode {
           }
         })
       },
-      groups: groupsId,
       gateways: [gatewayId],
       peers: cluster.alone ? [] : [linksId],
       clusterId: 'cluster',
@@ -147,6 +146,7 @@ export class BrokerNode {
       incarnation: this.id,
       onDuplicate: reason => ({ run: () => this.notes.push(`twin: ${reason}`) }),
       onRemoved: (reason, isServing) => ({ run: () => this.notes.push(`${isServing ? 'stops' : 'waits'}: ${reason}`) }),
+      onBlocked: advice => ({ run: () => this.notes.push(`blocked: ${advice}`) }),
       comeBack: (peers, yields) => ({
         run: post => this.#askToJoin(peers.map(({ host }) => host), yields, reply => post(reply))
       }),

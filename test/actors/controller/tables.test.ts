@@ -197,7 +197,7 @@ t.test('peers: what was heard counts more than a log that is behind it, and less
     links: [9 as ActorId],
     state,
     known: [],
-    level: () => state.featureLevel
+    shutOut: () => []
   })
   const out = outbox()
   /** Where the links look for broker 2 once the log has come to that registration. */

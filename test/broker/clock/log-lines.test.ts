@@ -1,7 +1,6 @@
 /** What a broker logs about its clock. */
 import t from 'tap'
 import { createMetrics } from '../../../src/runtime/metrics/metrics.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import type { ReactorInit } from '../../../src/broker/actor-specs.ts'
 import { openClockKeeper } from '../../../src/broker/reactor/open-clock-keeper.ts'
 import type { ReactorIo } from '../../../src/broker/reactor/reactor-io.ts'
@@ -23,10 +22,10 @@ t.test('a single broker that boots in 1970 and then gets the time mentions no ot
     { config, clockWords: createClockWords(), metrics: createMetrics(2) } as unknown as ReactorInit,
     { clock, disk, log: { logger: { info: write, error: write } } } as unknown as ReactorIo
   )
-  for (; now < 10_000; now += 1000) keeper.tick(levelFor.dateGaps)
+  for (; now < 10_000; now += 1000) keeper.tick(true)
   bootedAt = 1_800_000_000_000
-  keeper.tick(levelFor.dateGaps)
-  await keeper.close(levelFor.dateGaps)
+  keeper.tick(true)
+  await keeper.close(true)
   t.match(lines.join('\n'), "this machine's clock is no longer in doubt")
   t.notMatch(lines.join('\n'), 'other brokers')
 })

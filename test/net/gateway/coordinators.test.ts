@@ -6,7 +6,7 @@ import type { Message } from '../../../src/base/effect.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { groupPartition } from '../../../src/protocol/domain/group-partition.ts'
 import type { ActorId } from '../../../src/base/ids.ts'
-import { closedConfig, groupsTopic, internalConfig } from '../../../src/protocol/domain/internal-topics.ts'
+import { groupsTopic, internalConfig } from '../../../src/protocol/domain/internal-topics.ts'
 import { deleteGroups } from '../../../src/protocol/apis/delete-groups.ts'
 import { describeGroups } from '../../../src/protocol/apis/describe-groups.ts'
 import { findCoordinator } from '../../../src/protocol/apis/find-coordinator.ts'
@@ -28,7 +28,7 @@ import {
 } from '../network-kit.ts'
 
 const { NONE, NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE } = ErrorCode
-const cluster = clusterImage([brokerImage(1), brokerImage(2)], { featureLevel: 2 })
+const cluster = clusterImage([brokerImage(1), brokerImage(2)])
 
 /** Led by this broker, but for partition 3, which broker 2 leads, and 4, which nobody does. */
 const groups: TopicImage = {
@@ -157,49 +157,6 @@ t.test("a request goes to the actor of the group's partition, and from other bro
     [NONE, NONE, NOT_COORDINATOR, NOT_COORDINATOR]
   )
   t.same(requested, [partitionId + 2, partitionId])
-})
-
-t.test('while the topic is closed, the broker that has the groups in memory goes on', async t => {
-  const closed = {
-    ...groups,
-    config: closedConfig(groupsTopic),
-    partitions: groups.partitions.map(() => partitionImage({ leader: -1 }))
-  }
-  const change = (topics: readonly TopicImage[]): Message =>
-    ({ kind: 'metadata-changed', topics, deleted: [], cluster }) as unknown as Message
-  const beat = async (client: RawClient): Promise<number> =>
-    (await client.call(heartbeat, 4, { groupId: 'g', generationId: 1, memberId: 'm' })).errorCode
-  const find = async (client: RawClient): Promise<unknown> =>
-    (await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['g'] })).coordinators[0]!.nodeId
-  const react: React = (message, out) => respond(out, message, { kind: 'heartbeat-taken', errorCode: NONE })
-  const before = { cluster: { ...cluster, featureLevel: 1 }, topics: [], groups: react }
-  const { kit, client } = await open(t, () => {}, before)
-  kit.system.tell(networkId, change([closed]))
-  t.same([await find(client), await beat(client)], [1, NONE])
-  const see = (cluster: object): void =>
-    kit.system.tell(networkId, { kind: 'metadata-changed', topics: [], deleted: [], cluster } as unknown as Message)
-  see({ ...cluster, controller: -1 })
-  t.equal(await beat(client), NOT_COORDINATOR, 'the others may be about to give it up')
-  see({ ...cluster, brokers: [brokerImage(1, { fenced: true }), brokerImage(2)] })
-  t.equal(await beat(client), NOT_COORDINATOR)
-  see(cluster)
-  t.equal(await beat(client), NONE)
-  kit.system.tell(networkId, change([{ ...closed, config: groups.config }]))
-  t.same([await find(client), await beat(client)], [-1, NOT_COORDINATOR], 'it is open')
-
-  const other = await open(t, () => {}, before)
-  other.kit.system.tell(
-    networkId,
-    change([{ ...closed, partitions: closed.partitions.map(() => partitionImage({ replicas: [2] })) }])
-  )
-  t.same([await find(other.client), await beat(other.client)], [2, NOT_COORDINATOR])
-
-  const restarted = await open(t, () => {}, { topics: [closed], groups: react })
-  t.same(
-    [await find(restarted.client), await beat(restarted.client)],
-    [1, NOT_COORDINATOR],
-    'it has nothing in memory any more'
-  )
 })
 
 t.test("what concerns several groups is asked of each one's coordinator, once, and answered in order", async t => {

@@ -3,7 +3,6 @@ import { metadataTopicId } from '../../../src/actors/controller/options.ts'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
 import { metrics } from '../../../src/runtime/metrics/metrics.ts'
 import { Replica } from '../../../src/replication/replica/replica.ts'
-import { Admin } from '../clients/admin.ts'
 import { outputTopic } from '../clients/caller.ts'
 import type { Ledger } from '../clients/ledger.ts'
 import { Operator } from '../clients/operator.ts'
@@ -32,7 +31,6 @@ export function runArchive (stage: Stage, judge: ArchiveJudge, ledger: Ledger, h
   const undo = undoAll(judge.follow(), loseRaftMessages(topic))
   try {
     world.complete('the topic is set up', progressMsMax, async () => {
-      await new Promise<void>(resolve => new Admin(admin.client, ledger).awaitLevel(shape.level, resolve))
       await topic.create(shape.partitions)
       while (stage.topicId === '') await admin.refresh()
     })

@@ -1,13 +1,10 @@
 /** Makes the topic that everybody else uses, and tries until that is done. */
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
-import { levelFeature } from '../../../src/protocol/domain/versions.ts'
-import { apiVersions } from '../../../src/protocol/apis/api-versions.ts'
 import { createTopics } from '../../../src/protocol/apis/create-topics.ts'
 import type { Ledger } from './ledger.ts'
 import type { SimClient } from './sim-client.ts'
 
 const createVersion = 7
-const apiVersionsVersion = 3
 const retryMs = 200
 
 export interface TopicWish {
@@ -23,24 +20,6 @@ export class Admin {
   constructor (client: SimClient, ledger: Ledger) {
     this.#client = client
     this.#ledger = ledger
-  }
-
-  /**
-   * `done` is called when the cluster works at this feature level. Before that, members of groups and their coordinator
-   * are in memory.
-   */
-  awaitLevel (level: number, done: () => void): void {
-    const client = this.#client
-    client.call(client.anyServer(), apiVersions, apiVersionsVersion, {
-      clientSoftwareName: client.name,
-      clientSoftwareVersion: '1'
-    }, response => {
-      const isThere =
-        response?.finalizedFeatures.some(({ name, maxVersionLevel }) =>
-          name === levelFeature && maxVersionLevel >= level
-        ) === true
-      client.later(retryMs, isThere ? done : () => this.awaitLevel(level, done))
-    })
   }
 
   /** `done` is called when the topic is there. */

@@ -1,6 +1,6 @@
 /** With `--damage`, bits flip in closed segments, beside the other faults. Half of the seeds have a compacted topic. */
 import { compactedShapeOf } from '../compaction-shape.ts'
-import { newestLevel, type Shape, shapeOf } from '../swarm.ts'
+import { type Shape, shapeOf } from '../swarm.ts'
 import type { World } from '../world.ts'
 
 export function damageShapeOf (world: World): Shape {
@@ -8,7 +8,6 @@ export function damageShapeOf (world: World): Shape {
   const shape = random.next() < 0.5 ? compactedShapeOf(world) : shapeOf(world)
   return {
     ...shape,
-    level: newestLevel,
     ages: false,
     leadersStay: false,
     workflows: undefined,

@@ -56,7 +56,7 @@ function play (stage: Stage, ledger: Ledger, haveFaults: HaveFaults): void {
 }
 
 async function createTopic (stage: Stage, ledger: Ledger): Promise<void> {
-  const { level, partitions, replicas } = stage.shape
+  const { partitions, replicas } = stage.shape
   const admin = new Admin(stage.admin.client, ledger)
   const configs = Object.entries({
     'min.insync.replicas': 1,
@@ -65,7 +65,6 @@ async function createTopic (stage: Stage, ledger: Ledger): Promise<void> {
     ...stage.load.isCompacted &&
       { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': 0, 'max.compaction.lag.ms': 300 }
   }).map(([name, value]) => ({ name, value: String(value) }))
-  await new Promise<void>(resolve => admin.awaitLevel(level, resolve))
   await new Promise<void>(resolve => admin.createTopic({ partitions, replicas, configs }, resolve))
   while (stage.topicId === '') await stage.admin.refresh()
 }

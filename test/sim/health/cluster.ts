@@ -27,6 +27,5 @@ export async function createTopic ({ shape, ledger }: Cluster, caller: Caller, p
   const admin = new Admin(caller.client, ledger)
   const configs = Object.entries({ 'min.insync.replicas': shape.insyncMin, ...settings })
     .map(([name, value]) => ({ name, value: String(value) }))
-  await new Promise<void>(resolve => admin.awaitLevel(shape.level, resolve))
   await new Promise<void>(resolve => admin.createTopic({ partitions, replicas: shape.replicas, configs }, resolve))
 }

@@ -28,7 +28,7 @@ import { names } from './names.ts'
 import { normalOperation } from './normal-operation.ts'
 import { offsets } from './offsets.ts'
 import { deliverBeforeReplay, deliverByTicks, deliverForOldLead, pickWithoutMark } from './pending-deliveries.ts'
-import { forgetPutSequences, ignoreRelocated, leaveOutFiller, removeBodies, splitJoined } from './pending-store.ts'
+import { forgetPutSequences, ignoreRelocated, removeBodies, splitJoined } from './pending-store.ts'
 import { readUnconfirmedOffsets } from './read-unconfirmed-offsets.ts'
 import { resumeTerm } from './resume-term.ts'
 import { showHiddenBatches } from './show-hidden-batches.ts'
@@ -82,7 +82,6 @@ export const mutations: readonly Mutation[] = [
   removeBodies,
   splitJoined,
   forgetPutSequences,
-  leaveOutFiller,
   keepCutTerms,
   keepCutTermAtStart,
   keepCutProducers,

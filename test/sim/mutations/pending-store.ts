@@ -5,8 +5,6 @@ import { EntryCursor } from '../../../src/storage/pending/entries.ts'
 import { PendingSlots } from '../../../src/storage/pending/slots.ts'
 import { PendingStore } from '../../../src/storage/pending/store.ts'
 import { ControlType } from '../../../src/protocol/record/control-types.ts'
-import { SegmentReader } from '../../../src/storage/log/reading/segment-reader.ts'
-import { hiddenTypeOf } from '../../../src/protocol/record/hidden-batch.ts'
 import { override, overrideGetter, type Mutation } from './mutation.ts'
 
 export const ignoreRelocated: Mutation = {
@@ -48,23 +46,4 @@ export const forgetPutSequences: Mutation = {
       function (this: PartitionState, _batch, offset) {
         this.pendingFrom ??= offset as Offset
       })
-}
-
-export const leaveOutFiller: Mutation = {
-  name: 'leave-out-filler',
-  bug: 'before the upgrade, a reader gets nothing where only hidden batches are left',
-  scenario: 'fillers',
-  inject: () =>
-    override(
-      SegmentReader.prototype,
-      'read',
-      truth =>
-        function (this: SegmentReader, directory, plan, bytesMax, minOneBatch, done) {
-          truth.call(this, directory, plan, bytesMax, minOneBatch, (error, lease, position) => {
-            const isFiller = lease !== undefined && hiddenTypeOf(lease.bytes, 0) === ControlType.filler
-            if (isFiller) lease.release()
-            done(error, isFiller ? undefined : lease, position)
-          })
-        }
-    )
 }

@@ -1,6 +1,5 @@
 /** Scenarios that press hard on one part of the broker, so that most of their seeds find the planted bugs there. */
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
-import { alone, delays, groups, jobs, producers, quiet, transactions } from './clients.ts'
+import { delays, groups, jobs, producers, quiet, transactions } from './clients.ts'
 import { type Scenario, type Step, times } from './scenario.ts'
 
 /** The leader goes on appending what it cannot commit, and has to cut that off when it is back. */
@@ -101,11 +100,6 @@ export const drills = {
     subject: 'delays',
     shape: { ...quiet, delays },
     script: [{ waitMs: 2000 }, ...times(3, ...crashLeader)]
-  },
-  fillers: {
-    story: 'a consumer follows delayed messages at a level whose end offsets include hidden batches',
-    shape: { ...quiet, ...alone, level: levelFor.visibleOffsets - 1, delays: { ...delays, pauseMs: 400 } },
-    script: [{ waitMs: 3000 }]
   },
   'slow-replay': {
     story: 'all brokers start again with slow disks, so that a leader is elected before it has replayed its log',

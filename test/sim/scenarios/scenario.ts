@@ -4,7 +4,7 @@
  */
 import type { SimClient } from '../clients/sim-client.ts'
 import type { Battlefield } from '../faults/fault-kind.ts'
-import { newestLevel, type Shape, shortSchedule } from '../swarm.ts'
+import { type Shape, shortSchedule } from '../swarm.ts'
 import { producers } from './clients.ts'
 
 /** The Raft group that a script is about: the metadata log, or partition 0 of a topic. */
@@ -83,7 +83,6 @@ const plainShape: Shape = {
   operationsMin: 0,
   faults: [],
   faultCount: 0,
-  level: newestLevel,
   pingMs: 250,
   ages: false,
   snapshotBytesMin: 4096,

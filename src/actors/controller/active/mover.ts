@@ -3,7 +3,7 @@
  * lost and the node has returned with a new one.
  */
 import type { MemberId, NodeId, PartitionIndex } from '../../../base/ids.ts'
-import { isClosed, isInternal } from '../../../protocol/domain/internal-topics.ts'
+import { isInternal } from '../../../protocol/domain/internal-topics.ts'
 import { brokersToKeep, shrunk } from '../../../protocol/domain/placement/drain.ts'
 import { placeMissing } from '../../../protocol/domain/placement/planner.ts'
 import { allPlanBrokers, type EligibleBroker, currentMembers } from './candidates.ts'
@@ -77,9 +77,6 @@ export function* neededChanges (
   // Partitions at rest on the same replicas need the same, and thousands of them may wait for hours.
   const needs = new Map<string, Need | undefined>()
   for (const topic of state.topics.values()) {
-    // While consumer groups migrate from memory into `__consumer_offsets`, that topic must stay on the broker that
-    // holds them.
-    if (isClosed(topic)) continue
     for (const [partition, assignment] of topic.partitions.entries()) {
       const { replicas, origin } = assignment
       if (!replicas.some(member => leaving.has(member) && (origin !== null || isWanted(leaving.get(member)!)))) continue

@@ -86,8 +86,8 @@ function createTopic (topic: TopicRequest, context: TopicContext, draft: Draft):
   if ('errorCode' in assignments) return assignments
   const replicas = assignments[0]!.length
   const { config } = decided
-  const { featureLevel, brokers, brokerConfigs, endedArchives } = state
-  const facts = { replicas, featureLevel, brokers, brokerConfigs, endedArchives, archive: context.archive }
+  const { brokers, brokerConfigs, endedArchives } = state
+  const facts = { brokers, brokerConfigs, endedArchives, archive: context.archive }
   const wrong = configProblem(config, facts) ?? switchProblem({}, config, facts)
   if (wrong !== undefined) return problem(ErrorCode.INVALID_CONFIG, wrong)
   const shortage = draft.reserve(name, assignments, Boolean(config[retrySourceKey]))
@@ -219,9 +219,8 @@ function alterConfig (
   const onlyThrottles = !request.replace && request.changes.length > 0 &&
     request.changes.every(({ name }) => isThrottledReplicas(name))
   if (isInternal(topic) && !onlyThrottles) return internalProblem(topic.name)
-  const replicas = Math.min(...topic.partitions.map(partition => targetOf(partition).length))
-  const { featureLevel, brokers, brokerConfigs, endedArchives } = state
-  const facts = { replicas, featureLevel, brokers, brokerConfigs, endedArchives, archive }
+  const { brokers, brokerConfigs, endedArchives } = state
+  const facts = { brokers, brokerConfigs, endedArchives, archive }
   const altered = alteredConfig(topic.config, request, facts)
   if (altered.problem !== undefined) return problem(ErrorCode.INVALID_CONFIG, altered.problem)
   return altered.changed ? [{ kind: 'topic-config-changed', id: topic.id, config: altered.config }] : []

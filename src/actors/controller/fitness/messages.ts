@@ -12,7 +12,7 @@ export interface DiskHealth {
   readonly neededBytes: number
   /** The result of a recent {@link measureSpace}, or else 0. */
   readonly freeBytes: number
-  /** Whether the disk has next to no space, or refuses writes for another reason. Reported since feature level 16. */
+  /** Whether the disk has next to no space, or refuses writes for another reason. */
   readonly isFull?: boolean
   measureSpace(): void
   /** Starts a small synced write, unless one is in flight. */
@@ -30,9 +30,9 @@ export interface StoreAccess {
 export interface Observation extends Omit<DiskHealth, 'probe' | 'measureSpace'> {
   /** Whether the broker has just started, which explains the failures of its links so far. */
   readonly isStarting: boolean
-  /** Present only while the broker follows other brokers' clocks, which it does from feature level 16 on. */
+  /** Present only while the broker follows other brokers' clocks. */
   readonly isClockWrong?: true
-  /** Present while any topic is tiered, from feature level 17 on. */
+  /** Present while any topic is tiered. */
   readonly store?: StoreAccess
   readonly down: readonly MemberId[]
   readonly flapping: readonly MemberId[]
@@ -61,7 +61,7 @@ export interface Verdict {
   readonly faults: readonly Blamed[]
 }
 
-/** Goes to all brokers with every beat, but only while some broker sees trouble. Since feature level 15. */
+/** Goes to all brokers with every beat, but only while some broker sees trouble. */
 export interface FitnessReport extends Message, Observation {
   readonly kind: 'fitness-report'
   /** Whether the sender sees trouble, so that the others must report too. */

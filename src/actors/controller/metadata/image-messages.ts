@@ -41,13 +41,13 @@ export interface BrokerRegistration {
   readonly raftPort: number
   readonly rack: string | null
   readonly features: FeatureRange
-  /** Any Kafka listeners besides `default`. They are stored from `levelFor.security` on. */
+  /** Any Kafka listeners besides `default`. */
   readonly listeners?: readonly AdvertisedListener[] | undefined
-  /** Its `offsets.retention_minutes`, unless that is the default. It is stored from `levelFor.offsetsRetention` on. */
+  /** Its `offsets.retention_minutes`, unless that is the default. */
   readonly offsetsRetentionMs?: number | undefined
-  /** It is stored from `levelFor.agreedRetention` on. A broker that others cannot join omits it. */
+  /** A broker that others cannot join omits it. */
   readonly retention?: BrokerRetention | undefined
-  /** A checksum of its `archive.store`, which may hold a secret. It is stored from `levelFor.storePointer` on. */
+  /** A checksum of its `archive.store`, which may hold a secret. */
   readonly storeTag?: number | undefined
 }
 

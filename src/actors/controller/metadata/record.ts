@@ -54,7 +54,7 @@ export interface TopicDeleted {
   readonly id: TopicId
 }
 
-/** Renames a topic, so that an internal topic can take its name. Since feature level 2. */
+/** Renames a topic, so that an internal topic can take its name. */
 export interface TopicRenamed {
   readonly kind: 'topic-renamed'
   readonly id: TopicId
@@ -92,24 +92,24 @@ export interface PartitionReassigned {
 /** A partition, and the brokers that a rebalance wants it on, preferred leader first. */
 export type PlannedMove = readonly [id: TopicId, partition: PartitionIndex, nodes: readonly NodeId[]]
 
-/** Adds moves to the plan of a rebalance, removes some, or sets its throttle. Since feature level 15. */
+/** Adds moves to the plan of a rebalance, removes some, or sets its throttle. */
 export interface MovePlanChanged {
   readonly kind: 'move-plan-changed'
   readonly added?: readonly PlannedMove[]
-  /** Reassignments that an operator has asked for one by one, and that are no part of a rebalance. Since level 16. */
+  /** Reassignments that an operator has asked for one by one, and that are no part of a rebalance. */
   readonly requested?: readonly PlannedMove[]
   readonly ended?: ReadonlyArray<readonly [TopicId, number]>
   readonly bytesPerSecond?: number
-  /** Keeps `bytesPerSecond` in force when the rebalance has no moves, until a record changes it. Since level 16. */
+  /** Keeps `bytesPerSecond` in force when the rebalance has no moves, until a record changes it. */
   readonly outlastsPlan?: boolean
 }
 
-/** Empties the plan of a rebalance. Since feature level 15. */
+/** Empties the plan of a rebalance. */
 export interface MovePlanCancelled {
   readonly kind: 'move-plan-cancelled'
 }
 
-/** Makes an upgraded cluster keep no more voters than `controller_voters`. Since feature level 15. */
+/** Makes an upgraded cluster keep no more voters than `controller_voters`. */
 export interface VotersLimited {
   readonly kind: 'voters-limited'
 }
@@ -144,13 +144,13 @@ export interface BrokerUnregistered {
   readonly nodeId: NodeId
 }
 
-/** Lets a broker that was removed from the cluster join again with an old data folder. Since feature level 14. */
+/** Lets a broker that was removed from the cluster join again with an old data folder. */
 export interface BrokerAdmitted {
   readonly kind: 'broker-admitted'
   readonly nodeId: NodeId
 }
 
-/** Replaces the stored settings of a broker, or the defaults of all brokers. Since feature level 9. */
+/** Replaces the stored settings of a broker, or the defaults of all brokers. */
 export interface BrokerConfigChanged {
   readonly kind: 'broker-config-changed'
   /** The broker's node id, or the empty string for the defaults. */
@@ -158,7 +158,7 @@ export interface BrokerConfigChanged {
   readonly config: Readonly<Record<string, string>>
 }
 
-/** Assigns slots (hash buckets of message groups) to partitions, until they are released. Since feature level 6. */
+/** Assigns slots (hash buckets of message groups) to partitions, until they are released. */
 export interface SlotsTaken {
   readonly kind: 'slots-taken'
   readonly id: TopicId
@@ -170,7 +170,7 @@ export interface SlotsTaken {
 /**
  * Tracks the unassigning of a topic's slots (hash buckets of message groups) from their partitions. Raising
  * `generation` begins it. It ends when `finished` reaches `generation`. Only the slots that producers have requested
- * meanwhile stay assigned. Since feature level 13.
+ * meanwhile stay assigned.
  */
 export interface SlotReleaseChanged {
   readonly kind: 'slot-release-changed'
@@ -180,27 +180,27 @@ export interface SlotReleaseChanged {
   readonly isPinned: boolean
 }
 
-/** Replaces the limits of a quota for names. Without any, it removes the quota. Since feature level 18. */
+/** Replaces the limits of a quota for names. Without any, it removes the quota. */
 export interface PrefixQuotaSet extends StoredQuota {
   readonly kind: 'prefix-quota-set'
 }
 
-/** Removes the alert silences whose ids are in `removed`, then stores those in `added`. Since feature level 12. */
+/** Removes the alert silences whose ids are in `removed`, then stores those in `added`. */
 export interface SilencesChanged {
   readonly kind: 'silences-changed'
   readonly removed: readonly string[]
   readonly added: readonly Silence[]
 }
 
-/** Replaces what the cluster knows of its newest backup. Since feature level 14. */
+/** Replaces what the cluster knows of its newest backup. */
 export interface BackupNoted {
   readonly kind: 'backup-noted'
   readonly backup: BackupNote
-  /** Replaces the notes of all stores. Since feature level 15. */
+  /** Replaces the notes of all stores. */
   readonly storeNotes?: readonly StoreNote[]
 }
 
-/** The archive's folder of a deleted topic or an ended generation has been cleared. Since feature level 16. */
+/** The archive's folder of a deleted topic or an ended generation has been cleared. */
 export interface ArchiveCleared {
   readonly kind: 'archive-cleared'
   readonly folder: string

@@ -45,7 +45,7 @@ export function unpackState (
   return { tables, held }
 }
 
-/** Encodes a topic for a snapshot. Unused slot fields are left out, so that older brokers can still read it. */
+/** Encodes a topic for a snapshot. Unused slot fields are left out. */
 function packTopic ({ id, name, config, configured, partitions, slots, slotRelease }: TopicState): PackedTopic {
   const packed = [id, name, config, configured, partitions.map(pack)] as const
   if (slots === undefined) return packed

@@ -4,7 +4,7 @@
  * instance, which also includes its uncommitted decisions.
  *
  * The default of three replicas applies if the log's first record comes from a broker that supports feature level 15,
- * and no older broker has registered since. That needs no record of its own, so it holds before the level is finalized.
+ * and no older broker has registered since.
  */
 import { safeReplicas } from '../../../protocol/domain/placement/risks.ts'
 import { Loads } from '../../../protocol/domain/placement/loads.ts'
@@ -18,7 +18,6 @@ import type { QuotaSet } from '../../../protocol/domain/prefix-quota.ts'
 import type { BackupNote, StoreNote } from '../../../protocol/domain/backup-note.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import { type SlotRelease, type SlotTable, withSlots } from '../../../protocol/domain/message-slots.ts'
-import { firstFeatureLevel, levelFor } from '../../../protocol/domain/versions.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
 import { type PackedSecurity, SecurityTables } from '../../../security/tables.ts'
 import type { BrokerRegistration } from '../messages.ts'
@@ -33,6 +32,18 @@ import {
   type SlotsTaken,
   type TopicCreated
 } from './record.ts'
+
+/** The feature levels by which the logs of old clusters are replayed, which must give the state that they gave then. */
+const replayLevels = {
+  /** The level of a log that records none. */
+  first: 1,
+  /** A removed broker cannot rejoin with its data folders until an operator admits it. */
+  admission: 14,
+  /** A cluster whose founders all support this level has three replicas by default. */
+  threeReplicas: 15,
+  /** A cluster whose founders all support this level has one replica by default until it gets a third broker. */
+  twoBrokers: 16
+} as const
 
 /**
  * The replicas of one partition. An assignment is replaced and never modified, because the committed state shares it
@@ -83,7 +94,7 @@ export interface MemberState {
   readonly directoryId: string
   /** False for an initial voter of the metadata Raft group that has no registration in the log yet. */
   readonly registered: boolean
-  /** Whether the broker was removed, which bans this data folder. Needs feature level {@link levelFor.admission}. */
+  /** Whether the broker was removed, which bans this data folder. */
   readonly isRemoved?: boolean
 }
 
@@ -151,7 +162,7 @@ export class MetadataState {
    * value, so loading one uses the snapshot's `producerIdEnd` as a safe upper bound.
    */
   producerIdEndAtDeletion = 0
-  featureLevel = firstFeatureLevel
+  featureLevel: number = replayLevels.first
   /** The stored broker settings. The object is replaced and never modified, because clones of this state share it. */
   brokerConfigs: BrokerConfigs = {}
   /** The silences that mute alerts. The list is replaced, never modified, because clones of this state share it. */
@@ -165,10 +176,10 @@ export class MetadataState {
   movePlan = new MovePlan()
   /** What each member will hold once all reassignments are complete. */
   loads = new Loads()
-  /** Whether no broker below {@link levelFor.rebalance} has ever been in this cluster. Otherwise its defaults stay. */
+  /** Whether no broker below {@link replayLevels.threeReplicas} has ever been in this cluster. Otherwise its defaults stay. */
   replicatesByDefault = false
   /**
-   * Whether the cluster has never had a broker below {@link levelFor.twoBrokers}, nor three brokers at once. One that
+   * Whether the cluster has never had a broker below {@link replayLevels.twoBrokers}, nor three brokers at once. One that
    * has had three keeps two replicas, so that a drain does not leave new topics without a copy.
    */
   avoidsTwoReplicas = false
@@ -334,7 +345,7 @@ export class MetadataState {
 
   /** Whether the metadata group gives up the voters beyond `controller_voters`. */
   get limitsVoters (): boolean {
-    return this.#wereVotersLimited || (this.replicatesByDefault && this.featureLevel >= levelFor.rebalance)
+    return this.#wereVotersLimited || (this.replicatesByDefault && this.awaitedFounders().length === 0)
   }
 
   /** Yields the partitions that are being reassigned. */
@@ -593,17 +604,17 @@ export class MetadataState {
 
   #markRemoved (nodeId: NodeId, isRemoved: boolean): void {
     // All brokers must compute the same state, so set `isRemoved` only at a feature level where all support it.
-    if (this.featureLevel < levelFor.admission) return
+    if (this.featureLevel < replayLevels.admission) return
     for (const [member, known] of this.members) {
       if (known.nodeId === nodeId) this.members.set(member, { ...known, isRemoved })
     }
   }
 
-  /** The log's first record shows which version founded the cluster: a registration, or a single broker's level. */
+  /** The log's first record shows which version founded the cluster: a feature level, or a registration. */
   #noteVersion (level: number): void {
-    const isFirst = this.featureLevel === firstFeatureLevel && this.brokers.size + this.topics.size === 0
-    this.replicatesByDefault = level >= levelFor.rebalance && (isFirst || this.replicatesByDefault)
-    this.avoidsTwoReplicas = level >= levelFor.twoBrokers && (isFirst || this.avoidsTwoReplicas)
+    const isFirst = this.featureLevel === replayLevels.first && this.brokers.size + this.topics.size === 0
+    this.replicatesByDefault = level >= replayLevels.threeReplicas && (isFirst || this.replicatesByDefault)
+    this.avoidsTwoReplicas = level >= replayLevels.twoBrokers && (isFirst || this.avoidsTwoReplicas)
   }
 
   #raiseLevel (level: number): Change {

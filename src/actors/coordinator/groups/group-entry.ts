@@ -100,7 +100,7 @@ export interface TopicGone {
 
 /**
  * A consumer has committed the group's starts in all topics that it found at first, so any other topic is new to the
- * group. Since feature level 16.
+ * group.
  */
 export interface GroupBegun {
   readonly kind: 'begun'

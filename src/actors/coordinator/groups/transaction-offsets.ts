@@ -56,8 +56,7 @@ export interface JoinedCommit extends OffsetCommit {
 export interface TransactionOffsetsOptions {
   readonly table: GroupTable
   readonly decisions: Decisions<GroupEntry>
-  /** Undefined for in-memory groups, which cannot take part in transactions. */
-  readonly place: GroupsPlace | undefined
+  readonly place: GroupsPlace
   /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
   /**
@@ -77,23 +76,20 @@ export class TransactionOffsets {
   readonly #connections = new BoundedMap<number, { readonly epoch: number, readonly connection: number }>(
     connectionsMax
   )
-  readonly #outcomes: Outcomes | undefined
+  readonly #outcomes: Outcomes
 
   constructor (options: TransactionOffsetsOptions) {
     const { place, wallMs } = options
     this.#options = options
-    if (place !== undefined) {
-      this.#outcomes = new Outcomes(
-        place.network,
-        (producerId, _epoch, outcome, out, now) => this.#found(producerId, outcome, wallMs(now), out)
-      )
-    }
+    this.#outcomes = new Outcomes(
+      place.network,
+      (producerId, _epoch, outcome, out, now) => this.#found(producerId, outcome, wallMs(now), out)
+    )
   }
 
   /** Asks the transaction coordinator to confirm that the transaction includes this partition; see `onReply`. */
   join (request: TransactionOffsetCommit, out: Outbox): void {
     const { place, waitingMax } = this.#options
-    if (place === undefined) return reject(request, out)
     if (this.#inFlight.size >= waitingMax) return respondToAll(request, ErrorCode.CONCURRENT_TRANSACTIONS, out)
     const { transactionalId, producerId, epoch, adds } = request
     const body: RequestBody<JoinTransaction> = {
@@ -122,7 +118,7 @@ export class TransactionOffsets {
    */
   onReply (reply: Reply, out: Outbox, now: number): boolean | JoinedCommit {
     const request = this.#inFlight.get(reply.correlation)
-    if (request === undefined) return this.#outcomes?.onReply(reply, this.#options.table.staged, out, now) === true
+    if (request === undefined) return this.#outcomes.onReply(reply, this.#options.table.staged, out, now)
     this.#inFlight.delete(reply.correlation)
     const { errorCode, number, missing }: Pick<TransactionJoined, 'errorCode' | 'number' | 'missing'> =
       reply.kind === 'transaction-joined'
@@ -192,7 +188,7 @@ export class TransactionOffsets {
   checkHanging (timeoutMsMax: number, out: Outbox, now: number): void {
     const { table: { staged }, wallMs } = this.#options
     for (const producerId of staged.openSince(wallMs(now) - timeoutMsMax - hangingTiming.graceMs)) {
-      this.#outcomes?.search(producerId, staged, out)
+      this.#outcomes.search(producerId, staged, out)
     }
   }
 

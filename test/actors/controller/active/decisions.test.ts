@@ -128,7 +128,7 @@ t.test('settings: set, deleted, replaced, all or none', async t => {
     alteredConfig(
       { 'retention.ms': '5', 'segment.bytes': '70000' },
       { replace, changes: changes.map(([name, operation, value]) => ({ name, operation: operation as 'set', value })) },
-      { replicas: 3, featureLevel: 1 }
+      {}
     )
   t.same(alter([['retention.ms', 'set', '6']]), {
     config: { 'retention.ms': '6', 'segment.bytes': '70000' },
@@ -148,11 +148,7 @@ t.test('settings: set, deleted, replaced, all or none', async t => {
   t.match(alter([['retention.ms', 'append', '7']]), { problem: /is not a list/ })
   t.match(alter([['nothing', 'append', '7']]), { problem: /is not a list/ })
   t.match(alter([['retention.ms', 'set', '7'], ['retention.ms', 'set', '8']]), { problem: /twice/ })
-  t.match(
-    configProblem({ 'min.insync.replicas': '2' }, { replicas: 1, featureLevel: 1 }),
-    /with 1 replica needs feature level 9/
-  )
-  t.equal(configProblem({ 'min.insync.replicas': '2' }, { replicas: 2, featureLevel: 1 }), undefined)
+  t.equal(configProblem({ 'min.insync.replicas': '2' }, {}), undefined)
   t.strictSame(newConfig({ 'retention.ms': ' +0500 ', 'segment.ms': '9223372036854775807' }), {
     config: { 'retention.ms': '500', 'segment.ms': '9223372036854775807' },
     changed: true
@@ -160,7 +156,7 @@ t.test('settings: set, deleted, replaced, all or none', async t => {
   t.match(newConfig({ 'retention.ms': '' }), { problem: /retention.ms is , allowed: whole numbers/ })
 })
 
-t.test('messages can be delayed where every broker knows pending messages, and nothing is compacted', async t => {
+t.test('messages can be delayed where nothing is compacted', async t => {
   const state = cluster(1)
   state.apply(created(1, [[1]]))
   const config = { 'ringmq.delay': 'true' }
@@ -172,55 +168,16 @@ t.test('messages can be delayed where every broker knows pending messages, and n
       replace: false,
       changes: [{ name: 'ringmq.delay', operation: 'set', value }]
     }], state).results[0]
-  state.apply({ kind: 'feature-finalized', level: 2 })
-  const rejected = {
-    errorCode: ErrorCode.INVALID_CONFIG,
-    errorMessage: /need feature level 3, and the cluster is at level 2; .* run: ringmq cluster upgrade$/
-  }
-  t.match(make(), rejected)
-  t.match(alter('true'), rejected)
-  t.match(alter('false'), { errorCode: 0 })
-  state.apply({ kind: 'feature-finalized', level: 3 })
   t.match(make(), { errorCode: 0 })
   t.match(alter('true'), { errorCode: 0 })
   t.match(
-    configProblem({ ...config, 'cleanup.policy': 'delete,compact' }, { replicas: 1, featureLevel: 3 }),
+    configProblem({ ...config, 'cleanup.policy': 'delete,compact' }, {}),
     /exclude each other/
   )
   t.equal(
-    configProblem({ 'ringmq.delay': 'false', 'cleanup.policy': 'compact' }, { replicas: 1, featureLevel: 9 }),
+    configProblem({ 'ringmq.delay': 'false', 'cleanup.policy': 'compact' }, {}),
     undefined
   )
-})
-
-t.test('messages can be left out where every broker knows how replicas remember them', async t => {
-  const problem = (by: string, featureLevel: number) =>
-    configProblem({ 'ringmq.dedup': by }, { replicas: 1, featureLevel })
-  t.match(
-    problem('id', levelFor.dedup - 1),
-    /^ringmq.dedup needs feature level \d+, and the cluster is at level \d+; .* run: ringmq cluster upgrade$/
-  )
-  t.equal(problem('off', levelFor.dedup - 1), undefined)
-  t.equal(problem('content', levelFor.dedup), undefined)
-})
-
-t.test('settings that earlier versions would misread need the feature level of compaction', async t => {
-  for (
-    const [name, value] of [
-      ['cleanup.policy', 'compact'],
-      ['cleanup.policy', 'delete,compact'],
-      ['message.timestamp.type', 'LogAppendTime'],
-      ['compression.type', 'uncompressed'],
-      ['min.insync.replicas', '2']
-    ] as const
-  ) {
-    const problem = (featureLevel: number) => configProblem({ [name]: value }, { replicas: 1, featureLevel })
-    t.match(
-      problem(levelFor.compaction - 1),
-      new RegExp(`^${name}=.* needs feature level 9, and the cluster is at level 8`)
-    )
-    t.equal(problem(levelFor.compaction), undefined, `${name}=${value}`)
-  }
 })
 
 t.test('compaction excludes delays and deduplication, whichever is set first', async t => {
@@ -228,7 +185,7 @@ t.test('compaction excludes delays and deduplication, whichever is set first', a
     alteredConfig(
       before,
       { replace: false, changes: Object.entries(changes).map(([name, value]) => ({ name, operation: 'set', value })) },
-      { replicas: 1, featureLevel: levelFor.compaction }
+      {}
     ).problem
   const compact = { 'cleanup.policy': 'compact' }
   for (const [name, on, off] of [['ringmq.delay', 'true', 'false'], ['ringmq.dedup', 'id', 'off']] as const) {
@@ -247,7 +204,7 @@ t.test('settings that are lists grow and shrink', async t => {
     alteredConfig(
       before,
       { replace: false, changes: [{ name: key, operation, value }] },
-      { replicas: 1, featureLevel: 1 }
+      {}
     )
   t.match(alter({}, 'append', name, '0:1'), { config: { [name]: '0:1' }, changed: true })
   t.match(alter({ [name]: '0:1' }, 'append', name, '1:1,0:1'), { config: { [name]: '0:1,1:1' } })
@@ -262,7 +219,7 @@ t.test('settings that are lists grow and shrink', async t => {
   )
   t.match(alter({}, 'append', 'cleanup.policy', 'delete'), { config: { 'cleanup.policy': 'delete' } }, 'to the default')
   t.match(alter({}, 'append', 'cleanup.policy', 'compact'), {
-    problem: /^cleanup.policy=compact needs feature level 9/
+    config: { 'cleanup.policy': 'delete,compact' }
   })
   t.match(
     alter({}, 'subtract', 'cleanup.policy', 'delete'),
@@ -277,7 +234,7 @@ t.test('values that an earlier version took stay, whatever else changes', async 
     alteredConfig(
       before,
       { replace, changes: changes.map(([name, value]) => ({ name, operation: 'set' as const, value })) },
-      { replicas: 1, featureLevel: 1 }
+      {}
     )
   t.match(alter(false, ['segment.ms', '5']), { config: { ...before, 'segment.ms': '5' } })
   t.match(alter(true, ['retention.ms', '0x10'], ['segment.ms', '5']), {

@@ -3,9 +3,12 @@ import type { ActorId, PartitionIndex, TopicId } from '../../../../src/base/ids.
 import { decode, encode } from '../../../../src/base/encoding/msgpack.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import type { GroupConfig } from '../../../../src/actors/coordinator/groups/group-config.ts'
-import type { GroupCoordinator } from '../../../../src/actors/coordinator/groups/group-coordinator.ts'
+import type { TopicCatalog } from '../../../../src/actors/coordinator/groups/assigned/topic-index.ts'
+import {
+  GroupCoordinator,
+  type GroupCoordinatorOptions
+} from '../../../../src/actors/coordinator/groups/group-coordinator.ts'
 import { GroupTable } from '../../../../src/actors/coordinator/groups/group-table.ts'
-import { groupsInMemory } from '../../../../src/actors/coordinator/groups/groups-in-memory.ts'
 import type {
   CheckTopics,
   GroupMessage,
@@ -21,11 +24,35 @@ import type { Message, Outbox, RequestBody, Reply } from '../../../../src/runtim
 
 const requester = 7 as ActorId
 const controller = 8 as ActorId
-/** Where the groups of a kit are kept, unless they are in memory. */
+/** Where the groups of a kit are kept. */
 export const place = { topicId: 'offsets' as TopicId, partition: 3 as PartitionIndex, network: 9 as ActorId }
 type Fields<M> = M extends GroupRequest ? Omit<M, 'replyTo' | 'correlation'> : never
-export type CoordinatorOptions = Parameters<typeof groupsInMemory>[0]
+export type CoordinatorOptions = Omit<GroupCoordinatorOptions, 'table' | 'decisions'>
 type ReplyOf<K extends GroupReply['kind']> = Extract<GroupReply, { kind: K }>
+
+/** The catalog of a coordinator that serves only classic groups. */
+export const noCatalog: TopicCatalog = {
+  revision: () => undefined,
+  topics: () => [],
+  nameOf: () => undefined,
+  leaderOf: () => '',
+  offsetsRetentionMs: () => 0,
+  aclVersion: () => 0,
+  canDecide: () => false,
+  mayDescribe: () => false
+}
+
+/** Returns a coordinator without a log, whose changes take effect at once. */
+function withoutLog (options: CoordinatorOptions, table: GroupTable): GroupCoordinator {
+  const decisions: GroupCoordinatorOptions['decisions'] = {
+    decide (entries, decided, out) {
+      for (const entry of entries) table.apply(entry)
+      decided(true, out)
+    },
+    read: (current, out) => current(true, out)
+  }
+  return new GroupCoordinator({ ...options, table, decisions })
+}
 
 export class GroupKit {
   coordinator: GroupCoordinator
@@ -59,11 +86,13 @@ export class GroupKit {
   ) {
     const options: CoordinatorOptions = {
       controller,
+      place,
+      catalog: noCatalog,
       random: seededRandom(1),
       wallMs: now => 1e12 + now,
       config: { initialRebalanceDelayMs: 0, ...config }
     }
-    this.coordinator = make?.(options) ?? groupsInMemory(options, this.#table)
+    this.coordinator = make?.(options) ?? withoutLog(options, this.#table)
     this.outbox = {
       self: 1 as ActorId,
       tell: (to, message: Message) => {

@@ -15,7 +15,7 @@ import { CoordinatorShard } from '../../../../src/actors/coordinator/coordinator
 import { LogEntries } from '../../../../src/replication/replica/log-entries.ts'
 import { Cluster, clientId, type ClusterOptions, controllerId, type Node } from '../../../replication/replica/kit.ts'
 import { ActorKit, KitOutbox } from '../../../runtime/kit.ts'
-import { joinFields, text } from './group-kit.ts'
+import { joinFields, noCatalog, place, text } from './group-kit.ts'
 
 type State = LogEntries<GroupEntry, GroupTable>
 type GroupShard = CoordinatorShard<GroupEntry, GroupTable, GroupCoordinator>
@@ -44,6 +44,8 @@ class Shard {
             coordinate: host => new GroupCoordinator({
               table: host.machine,
               decisions: host,
+              place,
+              catalog: noCatalog,
               controller: controllerId,
               random: seededRandom(node.member),
               wallMs: now => 1e12 + now,

@@ -2,9 +2,8 @@
 import t from 'tap'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
-import { noCatalog } from '../../../../src/actors/coordinator/groups/assigned/topic-index.ts'
 import type { Joined } from '../../../../src/actors/coordinator/groups/messages.ts'
-import { joinFields, text } from './group-kit.ts'
+import { noCatalog, joinFields, text } from './group-kit.ts'
 import { LogKit } from './log-kit.ts'
 
 const { REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ID, ILLEGAL_GENERATION } = ErrorCode

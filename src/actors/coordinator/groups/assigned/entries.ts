@@ -34,7 +34,7 @@ export interface MemberProfile {
   /** The subscribed regular expression, or an empty string. */
   readonly pattern: string
   readonly assignor: string | null
-  /** From the last JoinGroup, if the member uses the classic protocol. Since feature level 16. */
+  /** From the last JoinGroup, if the member uses the classic protocol. */
   readonly classic?: ClassicProfile
 }
 

@@ -19,7 +19,6 @@ export interface TopicCatalog {
   readonly nameOf: (topicId: TopicId) => string | undefined
   /** Names the broker and thread that lead a partition. Clients see a thread with its own port as a broker. */
   leaderOf(topicId: TopicId, partition: number): string
-  featureLevel(): number
   /** Returns the longest retention of offsets among the cluster's brokers, or Infinity while that is unknown. */
   offsetsRetentionMs(): number
   /** Returns a number that changes whenever the ACLs do. */
@@ -27,19 +26,6 @@ export interface TopicCatalog {
   /** Whether the ACLs are current enough to decide about this caller. Right after startup, they may be stale. */
   canDecide(caller: AuditedClient): boolean
   mayDescribe(caller: AuditedClient, topic: string): boolean
-}
-
-/** The catalog of a coordinator that serves only classic groups. */
-export const noCatalog: TopicCatalog = {
-  revision: () => undefined,
-  topics: () => [],
-  nameOf: () => undefined,
-  leaderOf: () => '',
-  featureLevel: () => 0,
-  offsetsRetentionMs: () => 0,
-  aclVersion: () => 0,
-  canDecide: () => false,
-  mayDescribe: () => false
 }
 
 /** The most searches in progress. Each holds a compiled pattern, which can take a megabyte. */

@@ -22,7 +22,6 @@ export interface LeaderReport {
 }
 
 interface LeaderRequest extends Request, ShareStateKey {
-  /** These two need feature level 15. */
   readonly holders?: HolderReport | undefined
   readonly report?: LeaderReport | undefined
 }

@@ -17,7 +17,7 @@ import {
   type GroupSettingName,
   type GroupSettingValues
 } from '../../../../protocol/domain/group-settings.ts'
-import { groupsTopic, isClosed } from '../../../../protocol/domain/internal-topics.ts'
+import { groupsTopic } from '../../../../protocol/domain/internal-topics.ts'
 import type { Reply } from '../../../../runtime/actor.ts'
 import type { ActorRequest } from '../../../gateway/actor-request.ts'
 import type { Gateway } from '../../../gateway/gateway.ts'
@@ -92,9 +92,9 @@ export class GroupConfigs {
   /** Whether current metadata confirms that `__consumer_offsets` does not exist. A query then need not create it. */
   async #hasNoGroups (): Promise<boolean> {
     const { coordinators, controller } = this.#gateway
-    if (!coordinators.isTopicMissing) return false
+    if (!coordinators.isMissing) return false
     const reply = await this.#gateway.callAsync(controller, { kind: 'read-metadata', timeoutMs: attemptMs }, attemptMs)
-    return (reply as Partial<MetadataRead>).errorCode === ErrorCode.NONE && coordinators.isTopicMissing
+    return (reply as Partial<MetadataRead>).errorCode === ErrorCode.NONE && coordinators.isMissing
   }
 
   /** Repeats a request until the partition's coordinator replies. Returns undefined when the time is up. */
@@ -103,11 +103,11 @@ export class GroupConfigs {
     const { metadata, coordinators, controller, links } = gateway
     const { name } = groupsTopic
     while (gateway.now < this.#endMs) {
-      if (coordinators.isTopicMissing) {
+      if (coordinators.isMissing) {
         await gateway.callAsync(controller, { kind: 'create-internal-topic', name, timeoutMs: attemptMs }, attemptMs)
       }
       const topic = metadata.byName(name)
-      const leader = topic === undefined || isClosed(topic) ? undefined : leaderOf(metadata, topic, partition)
+      const leader = topic && leaderOf(metadata, topic, partition)
       if (leader !== undefined) {
         const { target, request } = addressTo(leader, links, { ...body }, attemptMs)
         const reply = await gateway.callAsync(target, request, attemptMs)

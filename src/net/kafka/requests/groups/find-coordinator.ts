@@ -60,7 +60,7 @@ export const handleFindCoordinator: Handler<'findCoordinator'> = (exchange, requ
 
 /** Returns the internal topic for this type of coordinator, if it still has to be created. */
 function missingTopic (keyType: number, { coordinators, transactions }: Gateway): InternalTopic | undefined {
-  if (keyType === keyTypeGroup) return coordinators.isTopicMissing ? groupsTopic : undefined
+  if (keyType === keyTypeGroup) return coordinators.isMissing ? groupsTopic : undefined
   return keyType === keyTypeTransaction && transactions.isMissing ? transactionsTopic : undefined
 }
 

@@ -15,7 +15,7 @@ import type {
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { groupPartition } from '../../../../protocol/domain/group-partition.ts'
 import type { ActorId } from '../../../../base/ids.ts'
-import { groupsTopic, isClosed, isInternal } from '../../../../protocol/domain/internal-topics.ts'
+import { groupsTopic, isInternal } from '../../../../protocol/domain/internal-topics.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { addOffsetsToTxn } from '../../../../protocol/apis/add-offsets-to-txn.ts'
 import type { addPartitionsToTxn } from '../../../../protocol/apis/add-partitions-to-txn.ts'
@@ -291,7 +291,7 @@ export const handleAddOffsetsToTxn: Handler<'addOffsetsToTxn'> = (exchange, requ
   const respond = (errorCode: number): Response => ({ errorCode: errorFor(exchange, errorCode) })
   const join = (): void => {
     const offsets = context.metadata.byName(groupsTopic.name)
-    if (offsets === undefined || !isInternal(offsets) || isClosed(offsets)) {
+    if (offsets === undefined || !isInternal(offsets)) {
       return exchange.respond(respond(ErrorCode.COORDINATOR_NOT_AVAILABLE))
     }
     const topics: Participants = [[offsets.id, [groupPartition(request.groupId, offsets.partitions.length)]]]
@@ -303,7 +303,7 @@ export const handleAddOffsetsToTxn: Handler<'addOffsetsToTxn'> = (exchange, requ
       ({ errorCode }: TransactionJoined) => respond(errorCode)
     )
   }
-  if (context.gateway.coordinators.isTopicMissing) makeOffsetsTopic(exchange, context, join)
+  if (context.gateway.coordinators.isMissing) makeOffsetsTopic(exchange, context, join)
   else join()
   return true
 }

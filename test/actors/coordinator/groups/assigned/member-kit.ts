@@ -37,7 +37,6 @@ export class MemberKit extends LogKit {
             .map(([id, partitionCount]) => ({ id: id as TopicId, name: id.replace("'", ''), partitionCount })),
         nameOf: id => id.replace("'", ''),
         leaderOf: () => '',
-        featureLevel: () => world.featureLevel,
         offsetsRetentionMs: () => 0,
         aclVersion: () => world.denied.length,
         canDecide: () => world.areAclsCurrent,

@@ -1,11 +1,8 @@
 /** The coordinator's view of the topics, and the matching of patterns against it. */
 import t from 'tap'
-import {
-  type KnownTopic,
-  noCatalog,
-  TopicIndex
-} from '../../../../../src/actors/coordinator/groups/assigned/topic-index.ts'
+import { type KnownTopic, TopicIndex } from '../../../../../src/actors/coordinator/groups/assigned/topic-index.ts'
 import type { TopicId } from '../../../../../src/base/ids.ts'
+import { noCatalog } from '../group-kit.ts'
 
 const topic = (name: string, id = name, partitionCount = 1): KnownTopic => ({ id: id as TopicId, name, partitionCount })
 

@@ -4,9 +4,10 @@ import { assign, type AssignorName } from '../../../../../src/actors/coordinator
 import type { RosterMember } from '../../../../../src/actors/coordinator/groups/assigned/entries.ts'
 import { subscribersByTopic } from '../../../../../src/actors/coordinator/groups/assigned/subscriptions.ts'
 import { Target } from '../../../../../src/actors/coordinator/groups/assigned/target.ts'
-import { noCatalog, TopicIndex } from '../../../../../src/actors/coordinator/groups/assigned/topic-index.ts'
+import { TopicIndex } from '../../../../../src/actors/coordinator/groups/assigned/topic-index.ts'
 import { runSlice, type Work } from '../../../../../src/actors/coordinator/groups/assigned/work.ts'
 import type { TopicId } from '../../../../../src/base/ids.ts'
+import { noCatalog } from '../group-kit.ts'
 
 /** A group whose first member holds all partitions. */
 function groupOf (memberCount: number, topicCount: number, partitionCount: number) {

@@ -1,9 +1,10 @@
 /** A coordinator with one topic, and the requests of a share group's member, partition leader and administrator. */
-import { noCatalog, type TopicCatalog } from '../../../../../src/actors/coordinator/groups/assigned/topic-index.ts'
+import type { TopicCatalog } from '../../../../../src/actors/coordinator/groups/assigned/topic-index.ts'
 import type { GroupConfig } from '../../../../../src/actors/coordinator/groups/group-config.ts'
 import type { TopicId } from '../../../../../src/base/ids.ts'
 import type { CoordinatorOptions } from '../group-kit.ts'
 import { LogKit } from '../log-kit.ts'
+import { noCatalog } from '../group-kit.ts'
 
 export const topicId = 'a'.repeat(32) as TopicId
 export const groupId = 'g'
