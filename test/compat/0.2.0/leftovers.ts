@@ -10,7 +10,7 @@ import { until } from '../../support/until.ts'
 import { importBridge, importPackage } from '../kit/installation.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-/** @param leftovers  counts the records under a prefix that the release does not know */
+/** @param leftovers  counts the records under a prefix that the release does not know; only the servers have such */
 export async function checkLeftovers (
   t: Test,
   storageOf: (library: typeof today, prefix: string) => today.JobStorage,
@@ -36,13 +36,16 @@ export async function checkLeftovers (
   }
   const debounced = { debounceId: 'd' }
 
-  await check('a stack trace is hidden once the release has stored another error', async (t, { older, later, put, upgrade }) => {
-    const id = await put({ trace: 'context' })
-    await end(later, (await take(later, 'a'))[0], { to: 'ready', delayMs: 0, error: 'first', stack: 'at first' })
-    await end(older, (await take(older, 'a'))[0], { to: 'ready', delayMs: 0, error: 'second' })
-    const { lastError, stack, trace } = (await (await upgrade()).find(id))!
-    t.strictSame([lastError, stack, trace], ['second', undefined, 'context'])
-  })
+  // In SQLite, a stack trace stays with its job until a later program replaces it.
+  if (leftovers !== undefined) {
+    await check('a stack trace is hidden once the release has stored another error', async (t, { older, later, put, upgrade }) => {
+      const id = await put({ trace: 'context' })
+      await end(later, (await take(later, 'a'))[0], { to: 'ready', delayMs: 0, error: 'first', stack: 'at first' })
+      await end(older, (await take(older, 'a'))[0], { to: 'ready', delayMs: 0, error: 'second' })
+      const { lastError, stack, trace } = (await (await upgrade()).find(id))!
+      t.strictSame([lastError, stack, trace], ['second', undefined, 'context'])
+    })
+  }
 
   for (const outcome of [deleted, kicked, { to: 'buried' } as const]) {
     await check(`a sweep unblocks the successor of a job that was left ${outcome.to}`, async (t, { older, later, put, upgrade }) => {
