@@ -12,8 +12,6 @@ import type { Library, Site } from './sites.ts'
 export interface Program {
   readonly library: Library
   readonly site: Site
-  /** Whether the library has `add`, `cancel` and the other calls that came with them. */
-  readonly hasControl: boolean
   readonly hasLimits: boolean
   readonly isFull: boolean
   /** The actions to leave out, by their names. */

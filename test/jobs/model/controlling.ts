@@ -5,12 +5,12 @@ import type { Limits, Plan } from './model.ts'
 import { described, uniqueIds } from './plans.ts'
 
 export async function put (client: Client, plan = client.program.plans.job(client.dice)): Promise<void> {
-  const { queue, dice, program: { plans, hasControl } } = client
+  const { queue, dice, program: { plans } } = client
   const flow = plans.toPut(plan)
   const { topic, body, ...options } = flow
   const isFlow = plan.children.length > 0
   const text = `${isFlow ? 'Flow' : ''} ${described(plan)}`
-  if (hasControl && dice.chance(0.7)) {
+  if (dice.chance(0.7)) {
     await client.call('stores', `add${text}`, async () => {
       const { id, isNew } = await (isFlow ? queue.addFlow(flow) : queue.add(topic, body, options))
       return { id: client.learn(id), isNew }

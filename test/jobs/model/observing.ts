@@ -80,7 +80,7 @@ export const peekBatch = (
     'delayed',
     'reserved',
     'buried',
-    client.program.hasControl ? 'failed' : 'ready'
+    'failed'
   ])
 ): Promise<Named[] | undefined> =>
   client.call(

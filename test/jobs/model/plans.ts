@@ -8,7 +8,7 @@ export const uniqueIds = ['u1', 'u2']
 /** Each reservation that may expire triples the states that the checker must consider. */
 const briefJobsMax = 3
 
-type Traits = Readonly<Record<'hasControl' | 'hasLimits' | 'isFull', boolean>>
+type Traits = Readonly<Record<'hasLimits' | 'isFull', boolean>>
 
 export class Plans {
   readonly topics: readonly string[]
@@ -24,17 +24,17 @@ export class Plans {
   /** Each short delay doubles the states that the checker must consider. */
   #shortDelaysLeft = 2
 
-  constructor (prefix: string, dice: Dice, { hasControl, hasLimits, isFull }: Traits) {
+  constructor (prefix: string, dice: Dice, { hasLimits, isFull }: Traits) {
     this.#prefix = prefix
     this.topics = ['a', 'b', 'c'].slice(0, dice.pick([1, 2, 2, 3]))
     this.#padding = ' '.repeat(isFull ? dice.pick([1000, 6000]) : 0)
     this.#odds = {
       keep: dice.pick([0, 0.5, 1]),
       unique: dice.pick([0, 0.4, 0.9]),
-      debounce: hasControl ? dice.pick([0, 0.4, 0.9]) : 0,
+      debounce: dice.pick([0, 0.4, 0.9]),
       delay: dice.pick([0, 0.2]),
       priority: dice.pick([0, 0.5]),
-      brief: hasControl ? dice.pick([0, 0.6]) : 0,
+      brief: dice.pick([0, 0.6]),
       key: hasLimits ? dice.pick([0, 0.7]) : 0
     }
     this.hasBursts = dice.chance(0.5)

@@ -36,17 +36,6 @@ const changes: readonly Action[][] = [
   [setSchedule, setSchedule, deleteSchedule, pauseSchedule, triggerSchedule, getSchedule]
 ]
 const reads: readonly Action[] = [stats, status, peek, children, peekBatch, search, findId]
-const needsControl = new Set<Action>([
-  cancel,
-  cancelByKey,
-  pause,
-  isPaused,
-  search,
-  findId,
-  pauseSchedule,
-  triggerSchedule,
-  getSchedule
-])
 
 const stepsPerClient = 8
 /** Only a program that hangs takes this long. */
@@ -62,8 +51,7 @@ export async function runProgram (
   const { library, site } = given
   const dice = new Dice(seed)
   const name = `p${++programs}`
-  const hasControl = 'cancel' in library.JobQueue.prototype
-  const traits = { hasControl, hasLimits: hasControl && site.lacksLimits !== true, isFull: isFullSeed(seed) }
+  const traits = { hasLimits: site.lacksLimits !== true, isFull: isFullSeed(seed) }
   const history = new History()
   const program: Program = {
     ...given,
@@ -112,9 +100,9 @@ export async function runProgram (
 }
 
 async function act (clients: readonly Client[], dice: Dice): Promise<void> {
-  const { hasControl, hasLimits, plans, without } = clients[0]!.program
+  const { hasLimits, plans, without } = clients[0]!.program
   const exists = (action: Action): boolean =>
-    (hasControl || !needsControl.has(action)) && (hasLimits || action !== setLimits) &&
+    (hasLimits || action !== setLimits) &&
     without?.test(action.name) !== true
   const polls = [stats, ...reads.filter(() => dice.chance(0.5)).filter(exists)]
   const poll: Action = async client => await client.dice.pick(polls)(client)
@@ -145,7 +133,7 @@ async function kickBuried (client: Client): Promise<void> {
 /** @returns a problem that the history does not show */
 async function drain (clients: readonly Client[]): Promise<string | undefined> {
   const client = clients.find(({ process }) => process.link === undefined) ?? clients[0]!
-  const { plans, history, hasControl, ids, waits } = client.program
+  const { plans, history, ids, waits } = client.program
   const has = (text: string): boolean => history.calls.some(call => call.text.startsWith(text))
   const complete = async (worker: Client): Promise<void> => {
     for (const held of worker.held.splice(0)) await finish(worker, held, { to: 'done', result: plans.name('r') })
@@ -161,8 +149,6 @@ async function drain (clients: readonly Client[]): Promise<string | undefined> {
       const counts = await stats(client, topic)
       if (counts === undefined) continue
       if (Object.keys(counts).length === 0) left.delete(topic)
-      // Without `cancel`, nothing ends a reservation whose response was lost.
-      if ('reserved' in counts && !hasControl) return undefined
       for (const [state, end] of [['reserved', cancel], ['buried', kick], ['delayed', kick]] as const) {
         if (state in counts) { for (const { id } of await peekBatch(client, topic, state) ?? []) await end(client, id) }
       }

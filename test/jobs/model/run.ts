@@ -44,7 +44,7 @@
  * ```
  *
  * A seed fixes a program's choices but not its timing, so the replay repeats the program. `--without 'Schedule|cancel'`
- * leaves actions out, and `--commit be458845` tests a release with the calls that it has.
+ * leaves actions out.
  *
  * The programs let no `keep`, `keepFailed` or period of a rate expire, use no progress, reserve from one topic at a
  * time, and kill no server. Keys with equally many reservations may go in any order. The programs check the order of

@@ -7,15 +7,14 @@ const hourMs = 3_600_000
 
 const undelayed = (plan: Plan): Plan => ({ ...plan, delay: 'none', children: plan.children.map(undelayed) })
 
-/** Before names belonged to their topics, each topic needed its own. */
-const nameFor = ({ program }: Client, topic: string): string => program.hasControl ? 's' : `s${topic}`
+/** Names belong to their topics, so all topics use the same. */
+const name = 's'
 
 export async function setSchedule (client: Client): Promise<void> {
-  const { dice, queue, program: { plans, hasControl, tickMs } } = client
+  const { dice, queue, program: { plans, tickMs } } = client
   const plan = undelayed(
-    hasControl && dice.chance(0.4) ? plans.tree(dice, 1, dice.pick(['fail', 'run'])) : plans.tree(dice, 0)
+    dice.chance(0.4) ? plans.tree(dice, 1, dice.pick(['fail', 'run'])) : plans.tree(dice, 0)
   )
-  const name = nameFor(client, plan.topic)
   const overlap = dice.pick(['skip', 'allow'])
   const timing = { every: hourMs, offset: tickMs % hourMs, window: '30m', overlap } as const
   await client.call(
@@ -39,7 +38,6 @@ interface Target {
 /** Names a schedule with its topic, or sometimes without. */
 function targetOf (client: Client, given?: string): Target {
   const chosen = given ?? client.anyTopic()
-  const name = nameFor(client, chosen)
   const topic = given === undefined && client.dice.chance(0.2) ? undefined : chosen
   return {
     text: `${name}@${topic ?? 'any'}`,

@@ -114,7 +114,8 @@ export async function runTask (client: Client, topic = client.anyTopic(), stopsA
   const task = new library.Task(client.queue, {
     topic: client.real(topic),
     retries: 1000,
-    ...client.program.hasControl && { crashRetries: 100, timeout: '1h' },
+    crashRetries: 100,
+    timeout: '1h',
     handler: async (_, run) => await (handling = handle(run)),
     onError: () => stopping.resolve()
   })
@@ -132,13 +133,13 @@ export async function runTask (client: Client, topic = client.anyTopic(), stopsA
 export const stopTask = (client: Client): Promise<void> => runTask(client, client.anyTopic(), true)
 
 async function actAsHandler (client: Client, run: TaskRun, token: string): Promise<void> {
-  const { dice, program: { hasControl } } = client
+  const { dice } = client
   const { job: { id, ttrMs }, signal } = run
   await children(client, client.learn(id), run)
   await client.yield(dice.pick([0, 2, 8]))
   if (dice.chance(0.1)) await put(client)
   if (dice.chance(0.1)) return await deleteById(client, id, token)
-  const isCancelled = hasControl && dice.chance(0.1) && await cancel(client, id) === true
+  const isCancelled = dice.chance(0.1) && await cancel(client, id) === true
   if ((!isCancelled && !signal.aborted) || ttrMs === briefTtrMs) return
   await client.call('reads', `abort of #${id}`, async () => {
     if (!signal.aborted) await once(signal, 'abort')

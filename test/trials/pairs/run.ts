@@ -13,8 +13,7 @@
  *
  * A model of the manual judges each program's history: which messages a topic must hold, and which calls of handlers
  * and dead letters must follow. An option that has no effect must be refused, or named in a warning. A failure prints
- * its seed, the broken rule and a shortened program. Every change runs 40 programs, and the nightly tier checks that
- * the model finds six known faults of version 0.4.0.
+ * its seed, the broken rule and a shortened program. Every change runs 40 programs.
  *
  * With `--jobs`, the programs combine the rate and the hold of fairness keys with the other limits, delays, priorities,
  * retries, flows, pauses, kicks, cancellations and debounces, on the broker, in memory and in SQLite. No job may start
