@@ -7,17 +7,11 @@ export interface Failure {
   readonly title: string
   /** The lines that explain it, the most telling first. */
   readonly details: readonly string[]
-  /** This is missing if the process has failed, for example by dying or hanging. */
-  readonly finding?: Finding | undefined
-}
-
-/** What a failed assertion has checked, or what a test has thrown. */
-export interface Finding {
-  /** The assertion's name and its line of code, or the error's message and fields. */
-  readonly text: string
-  readonly isThrown: boolean
-  /** Whether it has compared lists or objects, and not single values. */
-  readonly comparesStructures: boolean
+  /**
+   * The assertion's name and its line of code, or the error's message and fields. This is missing if the process has
+   * failed, for example by dying or hanging.
+   */
+  readonly finding?: string | undefined
 }
 
 const summaryMax = { files: 20, failuresOfFile: 3, lines: 12, columns: 200, titleColumns: 1000 }
@@ -35,17 +29,12 @@ export function detailsOf (diagnostics: Readonly<Record<string, unknown>> | null
   return [...linesOf(diff), ...others === '{}\n' ? [] : linesOf(others), ...linesOf(frames).map(frame => `at ${frame}`)]
 }
 
-export function findingOf (name: string, diagnostics: Readonly<Record<string, unknown>> | null): Finding {
-  const { source, diff, tapCaught } = diagnostics ?? {}
+export function findingOf (name: string, diagnostics: Readonly<Record<string, unknown>> | null): string {
   // tap shows the lines around the failed one, and draws an arrow below it.
-  const lines = linesOf(source)
+  const lines = linesOf(diagnostics?.source)
   const code = lines[lines.findIndex(line => /^-*\^$/.test(line)) - 1]
   const fields = detailsOf(diagnostics).filter(line => !line.startsWith('at '))
-  return {
-    text: [name, code, ...fields].join('\n'),
-    isThrown: tapCaught !== undefined,
-    comparesStructures: linesOf(diff).some(line => /[[{,]$/.test(line))
-  }
+  return [name, code, ...fields].join('\n')
 }
 
 export const linesOf = (text: unknown): string[] => String(text ?? '').split('\n').filter(line => line.trim() !== '')

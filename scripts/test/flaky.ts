@@ -2,41 +2,24 @@
  * Tells a broken test from a flaky one, which has failed only beside the other files. A few flaky files leave a run
  * green, unless their failure could be a rare fault of the product, which a pass does not disprove.
  */
-import { readFileSync } from 'node:fs'
 import { briefly, type Failure } from './failures.ts'
 import { type RunOptions, type RunResult, runTests } from './run.ts'
-import { tierOf } from './tiers.ts'
 
 const filesMax = { excused: 3, repeated: 5 }
 const passesNeeded = 2
 
-/** The simulator, released versions, crash tests, and the trials, which judge histories. */
-const strictPaths =
-  /(^|\/)test\/(sim|compat|trials|system\/(cluster|crash))\/|\b(crash|kill|model|history|checker)[^/]*$/
-const strictImports = /^import .*'\S*[/-](sim\/.*|checker|history|ledger|model|kills)\.ts'$/m
-/** The titles of tests which promise that no message is lost, duplicated or reordered. */
-const deliveryPromise = /\b(los[est]|duplicat|twice|once\b|in order|reorder)/i
-/** A wait, or an assertion or its test, with one of these words may have missed a message. */
-const deliveryWords =
-  /message|record|job|offset|values|deliver|receiv|arriv|consum|handled|seen|missing|order|\.(length|size)\b/i
+/** The tests of settings and tools. Every other file may have seen a lost, duplicated or reordered message. */
+const excusablePaths = /(^|\/)test\/(config|system\/(scripts|docs\/site))\//
 /** A broker that a test has killed is not noted as crashed, but its clients notice. */
 const brokerGone = /ECONNREFUSED|SIG(KILL|SEGV|ABRT)|AssertionError|crash/
 
 /** Returns why a file's failures count even if it passes alone, or undefined. */
 function whyItCounts (file: string, failures: readonly Failure[], crash: string | undefined): string | undefined {
   if (crash !== undefined) return crash
-  if (tierOf(file) === 'deep' || strictPaths.test(file) || strictImports.test(readFileSync(file, 'utf8'))) {
-    return 'every failure of such a test is a finding'
-  }
-  for (const { title, finding } of failures) {
+  if (!excusablePaths.test(file)) return 'a message may have been lost, duplicated or reordered'
+  for (const { finding } of failures) {
     if (finding === undefined) return 'its process has died, hung or skipped a test'
-    if (brokerGone.test(finding.text)) return 'a broker may have crashed'
-    const tests = title.slice(file.length)
-    // The `message` of an error's cause is only the name of a field.
-    const text = `${finding.text.replace(/^ *message:/gm, '')} ${finding.isThrown ? '' : tests}`
-    if (deliveryWords.test(text) || finding.comparesStructures || deliveryPromise.test(tests)) {
-      return 'a message may have been lost, duplicated or reordered'
-    }
+    if (brokerGone.test(finding)) return 'a broker may have crashed'
   }
 }
 

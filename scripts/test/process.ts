@@ -9,7 +9,7 @@ import { brokerV8Flags } from '../../src/cli/v8-flags.ts'
 import { withSourcePlaces } from './bundle/build.ts'
 import { childrenCpuSeconds, growthOf } from './cpu.ts'
 import { CrashLog } from './crashes.ts'
-import { detailsOf, type Failure, type Finding, findingOf, inFull, linesOf } from './failures.ts'
+import { detailsOf, type Failure, findingOf, inFull, linesOf } from './failures.ts'
 import { tierOf } from './tiers.ts'
 
 /** After this long a file that was told to end is killed. By then tap has said which test was under way. */
@@ -220,7 +220,7 @@ export class TestProcess {
     })
   }
 
-  #fail (title: string, details: readonly string[], finding?: Finding): void {
+  #fail (title: string, details: readonly string[], finding?: string): void {
     const failure = { file: this.files.find(file => title.startsWith(file)) ?? this.name, title, details, finding }
     this.count.failed++
     this.failures.push(failure)

@@ -23,9 +23,9 @@ t.test('a step', async t => {
 })`
 const atFirst = (code: string): string => inRun(1, code)
 
-/** Runs the files in one process, and returns the excused ones and the verdicts. */
-async function judge (t: Test, files: Readonly<Record<string, string>>): Promise<{ flaky: string[], lines: string[] }> {
-  const folder = t.testdir()
+/** Runs the files of a folder in one process, and returns the excused ones and the verdicts. */
+async function judge (t: Test, files: Readonly<Record<string, string>>, place = 'test/config') {
+  const folder = join(t.testdir(), place)
   const paths = Object.entries(files).map(([name, text]) => {
     mkdirSync(dirname(join(folder, name)), { recursive: true })
     writeFileSync(join(folder, name), text)
@@ -42,9 +42,9 @@ t.test('a file that passes twice alone is excused, and named with its first fail
     'provokes.ts': atFirst(`t.throws(() => assert(false, 'on purpose'), /purpose/)`)
       .replace('t.test', `const { assert } = ${importOf('src/base/assert.ts')}\nt.test`),
     'race.ts': atFirst(race),
-    'election.ts': atFirst("await t.test('a reader gets the messages', async () => {\nthrow new Error('no leader')\n})")
+    'thrown.ts': atFirst("await t.test('a setting is given once', async () => {\nthrow new Error('no file')\n})")
   })
-  t.same(flaky, ['race.ts', 'election.ts'])
+  t.same(flaky, ['race.ts', 'thrown.ts'])
   t.match(lines.slice(0, 1), [
     /^flaky {3}race.ts has passed twice alone.*\nnot ok {2}race.ts > a step > the state\n[^]*\+starting/
   ])
@@ -62,22 +62,10 @@ t.test('four flaky files are too many', async t => {
   t.equal(lines.at(-1), 'At most 3 flaky files are excused.')
 })
 
-t.test('the simulator, a checker, a crash test and a released program are never excused', async t => {
-  const names = ['test/sim/a.ts', 'checker.ts', 'sqlite-crash.ts', 'test/compat/b.ts']
-  const { lines } = await judge(t, Object.fromEntries(names.map(name => [name, atFirst(race)])))
-  t.match(lines, names.map(name => `failed  ${name} passes alone, but is not excused: every failure of such a test`))
-})
-
-t.test('a failure that may be a lost, duplicated or reordered message is not excused', async t => {
-  const files = {
-    'list.ts': atFirst("t.same(['b', 'a'], ['a', 'b'])"),
-    'count.ts': atFirst('const received = 9\nt.equal(received, 10)'),
-    'wait.ts': atFirst("throw new Error('not within 120 s: the last message')"),
-    'title.ts': atFirst("await t.test('nothing is lost', async () => { throw new Error('no leader') })"),
-    'joined.ts': atFirst("await t.test('a reader gets the messages', async t => {\nt.equal('ac', 'abc')\n})")
-  }
-  const { lines } = await judge(t, files)
-  t.match(lines, Object.keys(files).map(name => `failed  ${name} passes alone, but is not excused: a message may`))
+t.test('outside the tests of settings and tools, no failure is excused', async t => {
+  const names = ['sim/a.ts', 'compat/b.ts', 'client/config/c.ts', 'system/docs/guides/d.ts', 'system/crash/e.ts']
+  const { lines } = await judge(t, Object.fromEntries(names.map(name => [name, atFirst(race)])), 'test')
+  t.match(lines, names.map(name => `failed  ${name} passes alone, but is not excused: a message may`))
 })
 
 t.test('a crash is not excused, even if the test notices only its effect', async t => {
