@@ -72,7 +72,6 @@ const topics: Readonly<Record<string, Topic>> = {
       'RetryingConsumer',
       'RetryingConsumerOptions',
       'AttemptContext',
-      'RetryContext',
       'GroupOptions',
       'DeadLetters',
       'DeadLettersOptions',
@@ -115,7 +114,6 @@ const topics: Readonly<Record<string, Topic>> = {
       'JobQueueOptions',
       'Task',
       'TaskOptions',
-      'TaskContext',
       'PermanentError',
       'MemoryStorage',
       'SQLiteStorage',
@@ -170,7 +168,9 @@ export function referencePages (): Map<string, string> {
     const pages = Object.entries(topics).map(([page, { title, about }]): [string, string] => {
       const link: Link = name =>
         placed.has(name)
-          ? `${placed.get(name)!.page === page ? '' : `${placed.get(name)!.page}.md`}#${anchor(placed.get(name)!.type)}`
+          ? `${placed.get(name)!.page === page ? '' : `${placed.get(name)!.page}.md`}#${
+            placed.get(name)!.type.name.toLowerCase()
+          }`
           : undefined
       const onPage = [...placed.values()].filter(each => each.page === page).map(({ type }) => type)
       const sections = typeSections(onPage, link, homeOf)
@@ -183,7 +183,6 @@ export function referencePages (): Map<string, string> {
 }
 
 const isBare = (doc: Doc): boolean => doc.text === '' && preferred(doc) === undefined
-const anchor = ({ name, doc }: PublicType): string => preferred(doc) === undefined ? name.toLowerCase() : 'other-names'
 
 type Placed = ReadonlyMap<string, { readonly page: string, readonly type: PublicType }>
 
@@ -196,11 +195,6 @@ function place (types: PublicTypes): Placed {
     for (const mentioned of type.mentions) if (!placed.has(mentioned) && !own.has(mentioned)) add(mentioned, page)
   }
   for (const [page, topic] of Object.entries(topics)) for (const name of topic.types) add(name, page)
-  // No signature mentions the other name of a type, so it goes to the page of the recommended one.
-  for (const name of types.exports.keys().filter(name => !placed.has(name))) {
-    const page = placed.get(preferred(types.describe(name).doc) ?? '')?.page
-    if (page !== undefined) add(name, page)
-  }
   return placed
 }
 

@@ -19,7 +19,7 @@ const identityOf = (member: Member): string => `${member.origin.place} ${'isOpti
 /** A member's home is the type that declares it, or else the first of `types` that has it. */
 export function homesAmong (types: readonly PublicType[]): Home {
   const homes = new Map<string, string>()
-  for (const type of types.filter(isRecommended)) {
+  for (const type of types) {
     for (const member of membersOf(type)) {
       if (member.origin.type === type.name || !homes.has(identityOf(member))) homes.set(identityOf(member), type.name)
     }
@@ -27,26 +27,26 @@ export function homesAmong (types: readonly PublicType[]): Home {
   return member => homes.get(identityOf(member))!
 }
 
-/** Renders the types of a page, and after them the types and members that have a recommended alternative. */
+/** Renders the types of a page, and after them the members that have a recommended alternative. */
 export function typeSections (types: readonly PublicType[], link: Link, homeOf: Home): string[] {
-  const rows = types.flatMap(type => otherNames(type, link))
-  const others = [
-    '## Other names',
-    'These names keep working. In new code, use the recommended ones.',
+  const rows = types.flatMap(type => portedNames(type, link))
+  const ported = [
+    '## Names from Go-Queue and delaygo',
+    'These names help to port a program. In new code, use the recommended ones.',
     ['| name | recommended | note |', '|---|---|---|', ...rows].join('\n')
   ]
   return [
-    ...types.filter(isRecommended).map(type => typeSection(type, link, homeOf)),
-    ...rows.length === 0 ? [] : others
+    ...types.map(type => typeSection(type, link, homeOf)),
+    ...rows.length === 0 ? [] : ported
   ]
 }
 
-function otherNames (type: PublicType, link: Link): string[] {
+function portedNames (type: PublicType, link: Link): string[] {
   const members = [
     ...type.properties.map(({ name, doc }) => ({ name: `${type.name}.${name}`, doc })),
     ...type.calls.map(({ signature, doc }) => ({ name: `${type.name}.${signature}`, doc }))
   ]
-  return (isRecommended(type) ? members.filter(member => !isRecommended(member)) : [type]).map(({ name, doc }) => {
+  return members.filter(member => !isRecommended(member)).map(({ name, doc }) => {
     const better = preferred(doc)!
     const target = link(better.split('.')[0]!) ?? link(type.name)
     return `| \`${cell(name)}\` | [\`${better}\`](${target}) | ${cell(prose(doc.text))} |`

@@ -1,18 +1,12 @@
 /**
- * The class of all commands. Each command declares only the recommended spelling of its arguments and flags, and this
- * class makes it accept their other names too, without showing them in the help.
+ * The class of all commands. Each command declares only the recommended spelling of its arguments, and this
+ * class makes it accept some of them as flags too, without showing those in the help.
  */
 import { type AddHelpTextPosition, type Argument, Command, Help, Option, type ParseOptionsResult } from 'commander'
+import { replacementOf } from '../base/text/removed-names.ts'
 
 /** An argument with one of these names can also be given as a flag: `topic create --topic orders`. */
 const flagArguments = new Set(['topic', 'message', 'tube', 'group', 'id'])
-
-/** Maps a flag to a hidden alias, which every command accepts unless it has its own flag of that name. */
-const otherFlagNames: Readonly<Record<string, string>> = {
-  delay: 'after',
-  'idempotency-key': 'own-id',
-  'client-threads': 'threads'
-}
 
 export const collect = (value: string, before: string[] | undefined): string[] => [...before ?? [], value]
 
@@ -36,18 +30,10 @@ export class CliCommand extends Command {
     return super.addArgument(argument)
   }
 
-  override addOption (option: Option): this {
-    const other = otherFlagNames[option.name()]
-    if (other !== undefined && !this.options.some(known => known.name() === other)) {
-      super.addOption(new Option(`--${other} <value>`).hideHelp().argParser(collect))
-        .on(`option:${other}`, value => this.#give(option.name(), value))
-    }
-    return super.addOption(option)
-  }
-
   /** Keeps a positional argument and its flag form (`orders`, `--topic orders`) equal, so code can read either. */
   override parseOptions (args: string[]): ParseOptionsResult {
     const { operands, unknown } = super.parseOptions(args)
+    this.#rejectRemoved(unknown[0]?.split('=')[0] ?? '')
     for (const [index, argument] of this.registeredArguments.entries()) {
       const name = argument.name()
       if (!flagArguments.has(name)) continue
@@ -65,6 +51,12 @@ export class CliCommand extends Command {
   override addHelpText (position: AddHelpTextPosition, text: unknown): this {
     const wrap = (line: string): string => new Help().boxWrap(line, process.stdout.columns || 80)
     return super.addHelpText(position, () => String(text).replace(/^\S.*/gm, wrap))
+  }
+
+  /** Commander suggests only flags with a similar spelling. */
+  #rejectRemoved (flag: string): void {
+    const replacement = replacementOf(flag, this.options.map(option => option.long!))
+    if (replacement !== undefined) this.error(`unknown option '${flag}' (Did you mean ${replacement}?)`)
   }
 
   /** Sets a flag as if it had been typed. The cast is needed because Commander's types omit its event emitter. */

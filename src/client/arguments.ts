@@ -11,23 +11,23 @@ export type Bytes = string | Uint8Array
 /** The value of a header. A list repeats the header, once for each element. */
 export type HeaderValue = Bytes | null | ReadonlyArray<Bytes | null>
 
-/** A message to send. To repeat a header, use {@link HeaderValue} as the `Header` type and pass a list. */
-export interface ProduceMessage<Key = Bytes, Value = Bytes, Header extends HeaderValue = Bytes | null> {
+/** A message to send. */
+export interface ProduceMessage<Key = Bytes, Value = Bytes> {
   readonly topic: string
   /** Text, bytes or null. Use `JSON.stringify` to send an object. */
   readonly value: Value | null
   /** Messages with the same key go to the same partition. */
   readonly key?: Key | null | undefined
   /** Header values by name, such as `{ source: 'web' }`. */
-  readonly headers?: Readonly<Record<string, Header>> | undefined
+  readonly headers?: Readonly<Record<string, HeaderValue>> | undefined
   /** The partition to send to; by default the producer chooses one. */
   readonly partition?: number | undefined
   /** The message's timestamp; the current time by default. */
   readonly timestamp?: PointInTime | undefined
 }
 
-/** A serialized message, whose header values may be lists. */
-export type RawMessage = ProduceMessage<Bytes, Bytes, HeaderValue>
+/** A serialized message. */
+export type RawMessage = ProduceMessage
 
 /** Milliseconds, or text such as `'90s'`, `'1h 30m'`, `'30 minutes'` or `'PT1H'`. */
 export type Duration = number | `${number}${DurationUnit}` | `${number}${string}${DurationUnit}` | `P${string}`
@@ -47,8 +47,6 @@ export type Size = number | `${number}${string}B`
 
 /** A date, or milliseconds since 1970. */
 export type PointInTime = Date | number
-/** @prefer PointInTime */
-export type Moment = PointInTime
 
 /** Options of calls that wait for a response. */
 export interface CallOptions {

@@ -26,7 +26,7 @@ export type { PartitionArchive, PartitionStorage } from './admin/topic-storage.t
 export type { OffsetChange, ResetOffsetsOptions } from './admin/group-reset.ts'
 export type { ReleasedSlots, ReleaseSlotsOptions } from './ordered/slot-release.ts'
 export type { Acl, AclFilter, AclOperation } from './admin/acls.ts'
-export type { AlertList, MissingPart, NewSilence, UnavailableSource } from './admin/monitor-admin.ts'
+export type { AlertList, NewSilence, UnavailableSource } from './admin/monitor-admin.ts'
 export type { ListedAlert } from './admin/monitor-merge.ts'
 export type { Alert, Silence } from '../protocol/domain/alert.ts'
 export type { PrefixLimits, PrefixQuota } from './admin/prefix-quotas.ts'
@@ -58,7 +58,7 @@ export type { AssignedTopic } from './consumer/assignment.ts'
 export type { MessageWorker } from './consumer/ordered-work.ts'
 export type { FetchOptions, FetchResult, Reader, ReaderOptions, ReadFrom, ReadUntil } from './reader/reader.ts'
 export type { Table, TableChange, TableInput, TableOptions } from './table/table.ts'
-export type { BatchContext, BatchHandler, PortionContext, PortionWorker } from './consumer/batches/batch-work.ts'
+export type { BatchContext, BatchHandler } from './consumer/batches/batch-work.ts'
 export type { ConsumedMessage, NextOffset } from './consumer/consumed-message.ts'
 export type { DelayConditions } from './delayed/delay-conditions.ts'
 export type {
@@ -70,7 +70,6 @@ export type {
   MessageName,
   NamedDelay,
   OutcomeListener,
-  OwnName,
   SentDelayed
 } from './delayed/delayed-message.ts'
 export type { CancelOption } from './delayed/immediate-condition.ts'
@@ -80,7 +79,6 @@ export type {
   Duration,
   DurationUnit,
   HeaderValue,
-  Moment,
   PointInTime,
   ProduceMessage,
   Size
@@ -135,10 +133,10 @@ export type {
 } from './retries/dead-letters.ts'
 export type { DeadLetter, FailedMessage, FailureInfo, RetriedMessage } from './retries/failed-message.ts'
 export type { RetryingConsumer, RetryingConsumerOptions, RetryingRunOptions } from './retries/retrying-consumer.ts'
-export type { AttemptContext, MessageContext, RetryContext, StandIn } from './attempts/contexts.ts'
+export type { AttemptContext, MessageContext } from './attempts/contexts.ts'
 export type { GiveUpListener } from './attempts/retry-rules.ts'
 export type { MessageBackOff, RetryMode, RetryPolicy } from './retries/retry-policy.ts'
-export type { ShareContext, SharedMessage, ShareHandler } from './share/share-handler.ts'
+export type { SharedMessage, ShareHandler } from './share/share-handler.ts'
 export type { ShareConsumer, ShareConsumerOptions, ShareRunOptions } from './share/share-consumer.ts'
 export { type CheckedMessage, TransactionState } from './half/transaction-state.ts'
 export type {

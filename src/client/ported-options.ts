@@ -15,7 +15,7 @@ const connections = 'the client has one connection to each broker that it needs'
 const asynchronous = 'all calls are asynchronous'
 
 export const portedToClient: Ported = {
-  renamed: { brokerAddrs: 'brokers', timeout: 'timeoutMs' },
+  renamed: { brokerAddrs: 'brokers' },
   replaced: {
     enableConnectionPool: connections,
     connectionPool: connections,

@@ -2,7 +2,7 @@
  * The overloads that tell safe calls from unsafe ones. A method's first overload takes the calls that are safe for
  * certain, including `any`. A deprecated one takes those that are unsafe for certain, and the last takes the rest.
  *
- * The classes cannot have these overloads themselves, because a second signature stops released programs from
+ * The classes cannot have these overloads themselves, because a second signature stops ordinary programs from
  * compiling. TypeScript cannot call a union of overloaded methods, as in `client[kind](options)`, and an overloaded
  * method loses its type parameters when it is bound and passed to `map` or to a wrapper.
  */
@@ -150,7 +150,7 @@ type Serializing<Key, Value> = Writes<Key, 'key'> & Writes<Value, 'value'>
 /** Further parameters that no call can supply, unless a type needs a serializer. They exclude `client.producer()`. */
 type IfSerialized<Key, Value> = [Key | Value] extends [Bytes | null | undefined] ? [never] : []
 
-type Condition = Exclude<keyof DelayConditions, 'ownId' | 'idempotencyKey' | 'cancel' | 'release' | 'partitionBy'>
+type Condition = Exclude<keyof DelayConditions, 'idempotencyKey' | 'cancel' | 'release' | 'partitionBy'>
 
 /** A message that has a delay, or no field that needs one. */
 type Effective = { delay: NonNullable<unknown> } | Partial<Record<Condition, undefined>>

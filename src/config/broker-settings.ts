@@ -2,7 +2,7 @@
  * The list of all broker settings, each with its key in a file, flag, environment variable, default, allowed values and
  * description. config.ts reads and checks their values.
  */
-import { type PrivateInterface, privateInterfaceNames } from '../base/private-interfaces.ts'
+import { privateInterfaceNames } from '../base/private-interfaces.ts'
 import { coordinatorSettings } from './coordinator-settings.ts'
 import { monitorSettings } from './monitor-settings.ts'
 import { registrySettings } from './registry-settings.ts'
@@ -117,8 +117,7 @@ export const settings = {
   privateInterfacesOff: setting(
     'private_interfaces_off',
     '',
-    // The type keeps the names that version 0.5.0 released. A program gives later ones as text.
-    listOf(oneOf('all', ...privateInterfaceNames as ReadonlyArray<Exclude<PrivateInterface, 'zlib-handles'>>)),
+    listOf(oneOf('all', ...privateInterfaceNames)),
     'Undocumented or experimental Node.js interfaces to turn off. The broker then uses slower fallbacks'
   ),
   maxConnections: setting(

@@ -11,7 +11,7 @@ export { RingMQError } from '../client/errors/error.ts'
 export type { RingMQErrorCode } from '../client/errors/error.ts'
 export { asDuration, asError, asSize, hasCode, type KnownErrorCode } from '../client/narrowing.ts'
 export type { Duration, Size } from '../client/arguments.ts'
-export type { AttemptContext, StandIn } from '../client/attempts/contexts.ts'
+export type { AttemptContext } from '../client/attempts/contexts.ts'
 export type { GiveUpListener } from '../client/attempts/retry-rules.ts'
 export type { JobTick, Timing } from '../protocol/domain/schedules/timing.ts'
 export type { JobScheduleTiming, ScheduleTiming } from '../client/schedule-timing.ts'
@@ -29,8 +29,7 @@ export type {
   ScheduleChoice,
   SearchOptions,
   StopOptions,
-  TouchOptions,
-  UniqueJob
+  TouchOptions
 } from './queue/queue-options.ts'
 export type { ChildStatus, JobStatus, TaskChildStatus, TaskStatus, WaitForOptions } from './job-status.ts'
 export type { Json } from './tasks/json.ts'
@@ -44,7 +43,7 @@ export type { RedisStorageOptions } from './redis/storage.ts'
 export { SQLiteStorage } from './sqlite/storage.ts'
 export type { SQLiteStorageOptions } from './sqlite/storage.ts'
 export type { JobCounts, JobStorage, NewJob, Outcome } from './storage/storage.ts'
-export type { JobInfo, JobKey, JobState, SeenJob, StoredJob } from './storage/stored-job.ts'
+export type { JobInfo, JobKey, JobState, StoredJob } from './storage/stored-job.ts'
 export type {
   AddedJob,
   Cancellation,
@@ -63,7 +62,6 @@ export type {
   ResultStorage,
   ScheduleStorage,
   JobScheduleInfo,
-  SeenSchedule,
   StatusState,
   StoredChild,
   StoredLimits,
@@ -79,10 +77,7 @@ export type {
   PostponeOptions,
   ResultSource,
   Serializer,
-  TaskContext,
-  TaskDefinition,
   TaskOptions,
-  TaskRun,
   ValueToPut
 } from './tasks/task-options.ts'
 

@@ -21,7 +21,6 @@ import {
   checkedTopics,
   checkJob,
   checkOptions,
-  idempotencyKeyOf,
   type JobToPut,
   mapBatch,
   newJob,
@@ -57,8 +56,7 @@ import type {
   ScheduleChoice,
   SearchOptions,
   StopOptions,
-  TouchOptions,
-  UniqueJob
+  TouchOptions
 } from './queue/queue-options.ts'
 import { changes, reads } from './queue/relations.ts'
 import { searchAll } from './storage/search-step.ts'
@@ -162,11 +160,6 @@ export class JobQueue {
 
   /** Aborted when the timeout of `close` expires. Workers that still hold a job should release it at once. */
   get abortSignal (): AbortSignal {
-    return this.#core.cut
-  }
-
-  /** @prefer abortSignal */
-  get cut (): AbortSignal {
     return this.#core.cut
   }
 
@@ -303,15 +296,14 @@ export class JobQueue {
    * @example await queue.cancel({ topic: 'exports', idempotencyKey: 'export-17' })
    */
   async cancel (
-    job: number | { readonly topic: string, readonly idempotencyKey: string } | UniqueJob
+    job: number | { readonly topic: string, readonly idempotencyKey: string }
   ): Promise<boolean> {
     const core = this.#core
     if (typeof job !== 'object' || job === null) {
       return await core.call(() => cancelById(core, job), changes.job(checkedId(job)))
     }
-    checkOptions(job, ['topic', 'idempotencyKey', 'uniqueId'])
-    const [key, topic] = [idempotencyKeyOf(job)!, checkedTopic(job.topic)]
-    checkedText('idempotencyKey', key ?? null)
+    checkOptions(job, ['topic', 'idempotencyKey'])
+    const [key, topic] = [checkedText('idempotencyKey', job.idempotencyKey ?? null)!, checkedTopic(job.topic)]
     const name = `of ${shown(topic)} has the idempotency key ${shown(key)}`
     return await core.use(
       'control',

@@ -1,4 +1,5 @@
 /** Suggests corrections for misspelt names ("did you mean …?"). */
+import { replacementOf } from './removed-names.ts'
 
 /**
  * Returns the known name that is most similar to `name`, or undefined if none is close. Case and separators are
@@ -22,9 +23,10 @@ export function nearest (name: string, known: Iterable<string>): string | undefi
   return bestDistance <= Math.max(2, wanted.join('').length / 2) ? best : undefined
 }
 
-/** Returns `; did you mean …?`, or an empty string if no known name is similar. */
+/** Returns `; did you mean …?`, or an empty string if no known name replaces this one or is similar. */
 export function suggestion (name: string, known: Iterable<string>): string {
-  const best = nearest(name, known)
+  const names = [...known]
+  const best = replacementOf(name, names) ?? nearest(name, names)
   return best === undefined ? '' : `; did you mean ${best}?`
 }
 

@@ -1,7 +1,7 @@
 /** Implements `alerts list`, `rules`, `silence`, `unsilence` and `test`. */
 import { systemClock } from '../../base/clock.ts'
 import type { Silence } from '../../protocol/domain/alert.ts'
-import { type MissingPart, MonitorAdmin } from '../../client/admin/monitor-admin.ts'
+import { type UnavailableSource, MonitorAdmin } from '../../client/admin/monitor-admin.ts'
 import type { ListedAlert } from '../../client/admin/monitor-merge.ts'
 import { type ClientFlags, noteDoubt, type Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
@@ -74,7 +74,7 @@ export async function test ({ cluster }: Session, { json }: AlertsFlags, [name]:
   if (failed > 0) throw new CliError(`${plural(failed, 'test')} failed`)
 }
 
-function noteMissing (incomplete: readonly MissingPart[]): void {
+function noteMissing (incomplete: readonly UnavailableSource[]): void {
   for (const { detail } of incomplete) printNote(`ringmq: no response from ${detail}`)
 }
 

@@ -95,13 +95,13 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
 }
 
 function conditionsOf (flags: DelayFlags): DelayConditions {
-  const { idempotencyKey: [ownId] = [], replace, hold, cancel, release, priority, partitionBy } = flags
+  const { idempotencyKey: [idempotencyKey] = [], replace, hold, cancel, release, priority, partitionBy } = flags
   if (priority !== undefined && !(/^\d+$/.test(priority) && Number(priority) <= messagePriorityMax)) {
     reject('--priority', priority, `a whole number from 0 to ${messagePriorityMax}`)
   }
   const conditions = {
     delayName: flags.delayName?.[0],
-    ownId,
+    idempotencyKey,
     replace,
     hold: hold === undefined ? undefined : parseDelay(hold, '--hold'),
     cancel,
@@ -112,7 +112,7 @@ function conditionsOf (flags: DelayFlags): DelayConditions {
   const problem = conditionsProblem(conditions, flags.at !== undefined)
   if (problem === undefined) return conditions
   throw usageError(
-    problem.message.replace(/ownId|idempotencyKey/, '--idempotency-key').replace('partitionBy', '--partition-by')
+    problem.message.replace('idempotencyKey', '--idempotency-key').replace('partitionBy', '--partition-by')
       .replace('delayName', '--delay-name')
   )
 }
@@ -243,7 +243,7 @@ function namesOf (
   }
   return [
     ...ids,
-    ...keys.map(ownId => ({ topic: requireTopic(session.config), ownId, partitionBy })),
+    ...keys.map(idempotencyKey => ({ topic: requireTopic(session.config), idempotencyKey, partitionBy })),
     ...names.map(delayName => ({ topic: requireTopic(session.config), delayName }))
   ]
 }

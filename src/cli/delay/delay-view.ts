@@ -33,7 +33,7 @@ export function messageAsText (message: DelayedMessage, nowMs: number): string {
       return `${name} was delivered or cancelled, so long ago that the broker has forgotten which`
     case 'unknown':
       if ((foundIn ?? unsearched) !== undefined) return `${name} was not found: ${missText(message)}`
-      return id === null ? `no message of ${topic} with the own id ${ownId} waits` : `${name} is not known`
+      return id === null ? `no message of ${topic} with the name ${ownId} waits` : `${name} is not known`
     case 'prepared':
       return `${name} is a half message whose transaction is open`
     case 'inDoubt':
@@ -49,7 +49,7 @@ const distanceAsText = (dueMs: number, nowMs: number): string =>
 export function messagesAsText (messages: readonly DelayedMessage[], nowMs: number): string {
   return tableText(messages, {
     id: ({ id }) => id ?? unknown,
-    ...messages.some(({ ownId }) => ownId !== null) && { 'own id': ({ ownId }) => ownId ?? '' },
+    ...messages.some(({ ownId }) => ownId !== null) && { name: ({ ownId }) => ownId ?? '' },
     due: ({ due }) => due?.toISOString() ?? unknown,
     '': ({ due }) => due === null ? '' : distanceAsText(due.getTime(), nowMs),
     size: ({ bytes }) => formatBytes(bytes),

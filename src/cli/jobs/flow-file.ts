@@ -34,8 +34,7 @@ function objectAt (node: unknown, path: string): Record<string, unknown> {
 }
 
 function readJob (node: unknown, path: string): FlowNode<NewJob> {
-  const { tube, body, children = [], ownId, ...options } = objectAt(node, path)
-  if (ownId !== undefined) options.idempotencyKey ??= ownId
+  const { tube, body, children = [], ...options } = objectAt(node, path)
   const flags: Record<string, string> = {}
   for (const [name, value] of Object.entries(options)) {
     if (name === 'onChildFailure') throw usageError(`${path}${name}: only the root sets the policy of a flow`)

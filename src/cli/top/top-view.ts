@@ -3,7 +3,7 @@ import { styleText } from 'node:util'
 import type { SeriesName } from '../../protocol/domain/series.ts'
 import { printable } from '../../base/text/printable.ts'
 import { formatBytes } from '../../base/text/units.ts'
-import type { MissingPart } from '../../client/admin/monitor-admin.ts'
+import type { UnavailableSource } from '../../client/admin/monitor-admin.ts'
 import type { ListedAlert, MergedSeries } from '../../client/admin/monitor-merge.ts'
 import { type Grouping, groupings, type TrafficReport, type TrafficEntry } from '../../protocol/domain/traffic.ts'
 import { plural } from '../terminal/table.ts'
@@ -58,11 +58,11 @@ export interface Snapshot extends Readonly<Record<SeriesSection, readonly Row[]>
   /** The sum over the brokers; null if none of them tells. */
   readonly activeThreads: number | null
   readonly alerts: readonly ListedAlert[]
-  readonly incomplete: readonly MissingPart[]
+  readonly incomplete: readonly UnavailableSource[]
   /** The number of figures that the brokers' limits on topics and tubes leave out. */
   readonly omitted: number
   /** Null without Describe on the cluster. */
-  readonly traffic: TrafficReport & { readonly incomplete: readonly MissingPart[] } | null
+  readonly traffic: TrafficReport & { readonly incomplete: readonly UnavailableSource[] } | null
 }
 
 export interface Screen {
@@ -77,7 +77,7 @@ const fieldOf = (series: SeriesName): string => series.split('.')[1]!
 export function snapshotOf (
   series: readonly MergedSeries[],
   alerts: readonly ListedAlert[],
-  incomplete: readonly MissingPart[],
+  incomplete: readonly UnavailableSource[],
   traffic: Snapshot['traffic'] = null,
   omitted = 0
 ): Snapshot {

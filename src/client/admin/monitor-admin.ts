@@ -32,8 +32,6 @@ export interface UnavailableSource {
   /** A message that names the broker and says why its data is missing. */
   readonly detail: string
 }
-/** @prefer UnavailableSource */
-export type MissingPart = UnavailableSource
 
 /** The result of `admin.listAlerts`. */
 export interface AlertList {

@@ -3,26 +3,25 @@
  * cannot end a function, and a handler that is merely slow must not run beside its retry. So a timeout has two steps:
  *
  * ```
- *  start -- timeout --> `signal` and `cutoff` are aborted -- grace --> the worker stops waiting; the attempt fails
+ *  start -- timeout --> `cutoff` is aborted -- grace --> the worker stops waiting; the attempt fails
  * ```
  */
 import { startProgramTimer } from '../timers.ts'
-import { follow } from './followers.ts'
+import { warnOnce } from '../warnings.ts'
 
-/** Handlers do not see `interrupted`, which is like a consumer's `signal` without the timeout. */
-type SignalName = 'signal' | 'cutoff' | 'abandoned' | 'interrupted'
+/** Handlers get `cutoff`. `signal` is for the worker itself, and says that the attempt was interrupted. */
+type SignalName = 'signal' | 'cutoff'
 type Members = Record<string | symbol, unknown>
 
-/** Takes the place of a signal in the argument of {@link Attempt.contextOf}. Only `console.log` sees it. */
+/** Takes the place of `cutoff` in the argument of {@link Attempt.contextOf}. Only `console.log` sees it. */
 export const lazySignal = { [Symbol.for('nodejs.util.inspect.custom')]: () => '[AbortSignal]' } as never
 
 export abstract class Attempt {
   /** Set after a failure, because the handler may still be running. The promise settles when the handler ends. */
   unfinished: Promise<unknown> | undefined
-  /** From then on, `cutoff` stays as it is. The other signals last until the outcome is stored. */
+  /** From then on, `cutoff` stays as it is. `signal` lasts until the outcome is stored. */
   protected hasReturned = false
   #controllers: Partial<Record<SignalName, AbortController>> | undefined
-  #lasting: Partial<Record<SignalName, AbortSignal>> | undefined
   #overdue: PromiseWithResolvers<never> | undefined
   #cancelTimer: (() => void) | undefined
   #hasEnded = false
@@ -40,7 +39,7 @@ export abstract class Attempt {
   }
 
   contextOf<Context extends object> (members: Context): Context {
-    return new Proxy(members as Members, new LazySignals(this)) as Context
+    return new Proxy(members as Members, new LazyCutoff(this)) as Context
   }
 
   /** Calls the handler. The promise rejects without waiting for it once the worker stops waiting. */
@@ -62,13 +61,6 @@ export abstract class Attempt {
   end (): void {
     this.#hasEnded = true
     this.clearTimer()
-  }
-
-  /** From now on, `signal` and `abandoned` follow these, to end work that the handler has left running. */
-  handOver (lasting: Record<'signal' | 'abandoned', AbortSignal>): void {
-    this.#lasting = lasting
-    if (this.#controllers?.signal !== undefined) follow(lasting.signal, this.#controllers.signal)
-    if (this.#controllers?.abandoned !== undefined) follow(lasting.abandoned, this.#controllers.abandoned)
   }
 
   /** Takes the first step of a timeout, and sets the timer for the second. */
@@ -93,21 +85,15 @@ export abstract class Attempt {
   }
 
   #controllerOf (name: SignalName): AbortController {
-    let controller = this.#controllers?.[name]
-    if (controller === undefined) {
-      controller = (this.#controllers ??= {})[name] = new AbortController()
-      const lasting = this.#lasting?.[name]
-      if (lasting !== undefined) follow(lasting, controller)
-    }
-    return controller
+    return (this.#controllers ??= {})[name] ??= new AbortController()
   }
 }
 
 /**
- * Creates a context's signals when they are read, because each costs more than a fast handler. Programs copy contexts,
- * so getters would have to be own properties, and defining those is costly too.
+ * Creates a context's `cutoff` when it is read, because a signal costs more than a fast handler. Programs copy contexts,
+ * so a getter would have to be an own property, and defining that is costly too.
  */
-class LazySignals implements ProxyHandler<Members> {
+class LazyCutoff implements ProxyHandler<Members> {
   readonly #attempt: Attempt
 
   constructor (attempt: Attempt) {
@@ -115,7 +101,9 @@ class LazySignals implements ProxyHandler<Members> {
   }
 
   get (members: Members, name: string | symbol): unknown {
-    if (members[name] === lazySignal) members[name] = this.#attempt.signalOf(name as SignalName)
+    if (members[name] === lazySignal) members[name] = this.#attempt.signalOf('cutoff')
+    // `fetch(url, { signal })` accepts undefined, so nothing else would show that the call cannot be aborted.
+    if (name === 'signal' || name === 'abandoned') warnOnce(`this handler's context has no ${name}; use cutoff`)
     return members[name]
   }
 

@@ -59,8 +59,6 @@ export class MessageAttempt extends Attempt {
   ): unknown {
     const { limit } = this.#rules
     const context = this.contextOf<MessageContext>({
-      signal: lazySignal,
-      abandoned: lazySignal,
       cutoff: lazySignal,
       postpone: (delay, options?: unknown) => this.#postpone(delay, options),
       postponements: this.#postponements
@@ -69,14 +67,14 @@ export class MessageAttempt extends Attempt {
     return limit === undefined ? work(message, context) : this.#runLimited(limit, () => work(message, context))
   }
 
-  /** Asks the handler to finish soon. */
-  interrupt (reason?: unknown): void {
-    this.abort(reason, 'interrupted', 'signal')
+  /** Notes that the consumer is stopping, so that an error of the handler uses up no retry. */
+  interrupt (): void {
+    this.abort(undefined, 'signal')
   }
 
   /** Tells the handler that other consumers may get its message. */
   abandon (reason?: unknown): void {
-    this.abort(reason, 'interrupted', 'signal', 'cutoff', 'abandoned')
+    this.abort(reason, 'signal', 'cutoff')
   }
 
   /** Notes that the handler has ended, and returns the rest of the wait if it has asked for one. */
@@ -92,9 +90,8 @@ export class MessageAttempt extends Attempt {
     const errorOf = (more = ''): RingMQError => new RingMQError('TIMEOUT', text + more, { canRetry: true })
     this.setTimer(this.#rules.limit!.graceMs, () => {
       this.stopWaiting(this.#timeout = errorOf(', ignored its signal, and may still be running'))
-      this.abort(this.#timeout, 'abandoned')
     })
-    this.abort(this.#timeout = errorOf(), 'signal', 'cutoff')
+    this.abort(this.#timeout = errorOf(), 'cutoff')
   }
 
   async #runLimited ({ timeoutMs }: TimeLimit, handler: () => unknown): Promise<void> {

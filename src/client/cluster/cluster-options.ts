@@ -17,8 +17,6 @@ export interface RingMQOptions extends SecurityOptions {
   readonly brokers: string | readonly string[]
   /** How long a call may wait and retry before it fails: milliseconds, or text such as `'2m'`; 30 s by default. */
   readonly timeout?: Duration | undefined
-  /** @prefer timeout */
-  readonly timeoutMs?: Duration | undefined
   /** Identifies this program in requests, group member lists and tracing spans; `ringmq` by default. */
   readonly clientId?: string | undefined
   /**
@@ -35,7 +33,6 @@ const nameBytesMax = 255
 export const optionNames = [
   'brokers',
   'timeout',
-  'timeoutMs',
   'clientId',
   'rack',
   'tls',
@@ -52,7 +49,7 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
   // `ssl` is other Kafka clients' name for `tls`. The generic spelling hint would wrongly suggest `sasl` for it.
   if ('ssl' in options) throw new RingMQError('INVALID_ARGUMENT', 'there is no option ssl; did you mean tls?')
   requireKnownOptions(options, optionNames)
-  const { brokers, timeoutMs: timeout = defaultTimeoutMs, clientId, rack } = options
+  const { brokers, timeout = defaultTimeoutMs, clientId, rack } = options
   const texts = typeof brokers === 'string' ? [brokers] : brokers
   const addresses = Array.isArray(texts) ? texts.flatMap(addressesIn) : []
   if (addresses.length === 0) {
@@ -60,11 +57,7 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
   }
   const timeoutMs = durationMs(timeout)
   if (timeoutMs === undefined || timeoutMs < 1 || timeoutMs > timeoutMsMax) {
-    throw invalidArgument(
-      'timeoutMs' in given ? 'timeoutMs' : 'timeout',
-      timeout,
-      `${allowedDuration}; from 1 to ${timeoutMsMax} ms`
-    )
+    throw invalidArgument('timeout', timeout, `${allowedDuration}; from 1 to ${timeoutMsMax} ms`)
   }
   for (const [option, name] of Object.entries({ clientId, rack })) {
     const isName = typeof name === 'string' && name !== '' && Buffer.byteLength(name) <= nameBytesMax

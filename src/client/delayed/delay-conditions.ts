@@ -18,8 +18,6 @@ export interface DelayConditions {
    * A name like `delayName`, except that it selects the partition, overriding the message's `key` and `partition`.
    */
   readonly idempotencyKey?: string | undefined
-  /** @prefer idempotencyKey */
-  readonly ownId?: string | undefined
   /** If true, a pending message with the same name is cancelled, instead of this one being rejected. */
   readonly replace?: boolean | undefined
   /**
@@ -45,6 +43,8 @@ export interface DelayConditions {
 }
 
 export interface Delay extends Omit<DelayConditions, 'idempotencyKey' | 'delayName'> {
+  /** The message's `delayName` or idempotency key, which the broker does not tell apart. */
+  readonly ownId?: string | undefined
   /** The header that sets the delivery time or, for a message that awaits a commit, names its transaction. */
   readonly header: 'ringmq-deliver-at' | 'ringmq-delay-ms' | 'ringmq-delay-level' | 'ringmq-transaction'
   readonly value: number | string
@@ -56,7 +56,7 @@ export interface Delay extends Omit<DelayConditions, 'idempotencyKey' | 'delayNa
 
 export const conditionNames = [
   'delayName',
-  'ownId',
+  'idempotencyKey',
   'replace',
   'hold',
   'cancel',
@@ -65,11 +65,8 @@ export const conditionNames = [
   'partitionBy'
 ] as const satisfies ReadonlyArray<keyof DelayConditions>
 
-/** The names of the conditions when they are set on a message, where `ownId` is called `idempotencyKey`. */
-export const conditionFields: readonly string[] = conditionNames.map(name => name === 'ownId' ? 'idempotencyKey' : name)
-
 /** The options that select the partition, in the order of their precedence. */
-export const partitionChoosers = ['partitionBy', 'ownId', 'cancel', 'release'] as const
+export const partitionChoosers = ['partitionBy', 'idempotencyKey', 'cancel', 'release'] as const
 
 const keyBytesMax = 255
 
@@ -85,22 +82,19 @@ const conflict = (text: string): RingMQError => new RingMQError('INVALID_ARGUMEN
 
 /**
  * Combines the delivery time of a message with its conditions.
- * @param ownId  the idempotency key, if the caller passed it under the alias `ownId`
  * @throws RingMQError  INVALID_ARGUMENT
  */
 export function checkedDelay (
   message: RawMessage,
   { header, value }: Delay,
   conditions: DelayConditions,
-  partitioner: AnyPartitioner,
-  ownId?: string
+  partitioner: AnyPartitioner
 ): Delay {
-  const { delayName, idempotencyKey = ownId, replace, hold, cancel, release, priority, partitionBy } = conditions
+  const { delayName, idempotencyKey, replace, hold, cancel, release, priority, partitionBy } = conditions
   const delay = {
     header,
     value,
-    delayName,
-    ownId: idempotencyKey,
+    ownId: delayName ?? idempotencyKey,
     replace,
     hold,
     cancel,
@@ -108,14 +102,13 @@ export function checkedDelay (
     priority,
     partitionBy
   }
-  const keyName = ownId === undefined ? 'idempotencyKey' : 'ownId'
-  const problem = conditionsProblem(delay, header === 'ringmq-deliver-at', keyName)
+  const problem = conditionsProblem(conditions, header === 'ringmq-deliver-at')
   if (problem !== undefined) throw problem
   if (delayName !== undefined) {
     const keepsPartition = partitionBy === undefined && isPlacedAlike(message, partitioner)
-    return { ...delay, ownId: delayName, keepsPartition }
+    return { ...delay, keepsPartition }
   }
-  if (partitionKeyOf(delay) !== undefined) warnIfOutranked(message, delay, partitioner)
+  if (partitionKeyOf(delay) !== undefined) warnIfOutranked(message, conditions, partitioner)
   return delay
 }
 
@@ -128,14 +121,14 @@ const isPlacedAlike = (message: RawMessage, partitioner: AnyPartitioner): boolea
   (partitioner === 'key' && message.key != null)
 
 /** Conditions must keep choosing the partition, or they would miss the messages that are waiting already. */
-function warnIfOutranked (message: RawMessage, delay: DelayConditions, partitioner: AnyPartitioner): void {
+function warnIfOutranked (message: RawMessage, conditions: DelayConditions, partitioner: AnyPartitioner): void {
   const isNamed = namesPartition(message, partitioner)
   const outranked = isNamed ? 'partition' : partitioner === 'key' ? 'key' : 'partitioner'
-  if (!isNamed && partitionText in message && message[partitionText] === delay.partitionBy) return
-  if (outranked === 'key' && (message.key == null || isText(message.key, partitionKeyOf(delay)!))) return
-  const name = partitionChoosers.find(name => delay[name] !== undefined)!
+  if (!isNamed && partitionText in message && message[partitionText] === conditions.partitionBy) return
+  const name = partitionChoosers.find(name => conditions[name] !== undefined)!
+  if (outranked === 'key' && (message.key == null || isText(message.key, conditions[name]!))) return
   if (!isNewWarning(`${name} ${outranked}`)) return
-  const option = name === 'ownId' ? 'an idempotency key' : `the option ${name}`
+  const option = name === 'idempotencyKey' ? 'an idempotency key' : `the option ${name}`
   const text = outranked === 'key'
     ? `a delayed message with ${option} leaves the partition of its key, and so loses its order with the key's other ` +
       "messages. Set partitionBy to the key's serialized text everywhere, or name messages with delayName"
@@ -146,41 +139,35 @@ function warnIfOutranked (message: RawMessage, delay: DelayConditions, partition
 export const isText = (key: Bytes, text: string): boolean =>
   typeof key === 'string' ? key === text : Buffer.from(text).equals(key)
 
-/**
- * @param isAtMoment  whether the message has an absolute delivery time rather than a relative delay
- * @param keyName  the name of the idempotency key's option, for error messages
- */
-export function conditionsProblem (
-  conditions: DelayConditions,
-  isAtMoment: boolean,
-  keyName = 'ownId'
-): RingMQError | undefined {
-  const { delayName, ownId = delayName, replace, hold, cancel, release, priority, partitionBy } = conditions
-  if (delayName !== undefined && conditions.ownId !== undefined) {
-    return conflict(`a message can have a delayName or an ${keyName}, but not both`)
+/** @param isAtMoment  whether the message has an absolute delivery time rather than a relative delay */
+export function conditionsProblem (conditions: DelayConditions, isAtMoment: boolean): RingMQError | undefined {
+  const { delayName, idempotencyKey, replace, hold, cancel, release, priority, partitionBy } = conditions
+  if (delayName !== undefined && idempotencyKey !== undefined) {
+    return conflict('a message can have a delayName or an idempotencyKey, but not both')
   }
-  const problem = optionalKeyProblem(delayName === undefined ? keyName : 'delayName', ownId) ??
+  const ownId = delayName ?? idempotencyKey
+  const problem = optionalKeyProblem('delayName', delayName) ?? optionalKeyProblem('idempotencyKey', idempotencyKey) ??
     optionalKeyProblem('cancel', cancel) ??
     optionalKeyProblem('release', release) ?? optionalKeyProblem('partitionBy', partitionBy)
   if (problem !== undefined) return problem
   if (replace !== undefined && typeof replace !== 'boolean') {
-    return invalidArgument('replace', replace, `true or false; the message to replace is named by ${keyName}`)
+    return invalidArgument('replace', replace, 'true or false; the message to replace is named by idempotencyKey')
   }
   if (hold !== undefined && durationMs(hold) === undefined) return invalidArgument('hold', hold, allowedDuration)
   if (priority !== undefined && !(Number.isInteger(priority) && priority >= 0 && priority <= messagePriorityMax)) {
     return invalidArgument('priority', priority, `a whole number from 0 to ${messagePriorityMax}`)
   }
   if (ownId === undefined && replace === true) {
-    return conflict(`replace needs an ${keyName} or a delayName, which names what to replace`)
+    return conflict('replace needs an idempotencyKey or a delayName, which names what to replace')
   }
   if (ownId === undefined && hold !== undefined) {
-    return conflict(`hold needs an ${keyName} or a delayName, by which the message is released`)
+    return conflict('hold needs an idempotencyKey or a delayName, by which the message is released')
   }
   if (hold !== undefined && isAtMoment) return conflict('a held message needs a delay, which counts from its release')
   if (cancel !== undefined && release !== undefined) return conflict('a message can cancel or release, but not both')
   // Without partitionBy the two keys may hash to different partitions, and the cancel or release would miss.
   return ownId !== undefined && (cancel ?? release ?? ownId) !== ownId && (partitionBy ?? delayName) === undefined
-    ? conflict(`a message with an ${keyName} that cancels or releases another needs partitionBy, the same for both`)
+    ? conflict('a message with an idempotencyKey that cancels or releases another needs partitionBy, the same for both')
     : undefined
 }
 
@@ -188,7 +175,10 @@ export function conditionsProblem (
 export const partitionKeyOf = (delay: Omit<Delay, 'header' | 'value'>): string | undefined =>
   delay.keepsPartition === true ? undefined : delay.partitionBy ?? delay.ownId ?? delay.cancel ?? delay.release
 
-export function addConditions (headers: { add(name: string, value: string): void }, conditions: DelayConditions): void {
+export function addConditions (
+  headers: { add(name: string, value: string): void },
+  conditions: Omit<Delay, 'header' | 'value'>
+): void {
   const { ownId, replace, hold, cancel, release, priority } = conditions
   if (ownId !== undefined) headers.add(replace === true ? conditionHeaders.replace : 'ringmq-delay-id', ownId)
   if (hold !== undefined) headers.add(conditionHeaders.hold, String(durationMs(hold)))

@@ -17,12 +17,9 @@ export interface KeyedName {
    */
   readonly partitionBy?: string | undefined
 }
-/** @prefer KeyedName */
-export interface OwnName extends Omit<KeyedName, 'idempotencyKey'> {
-  readonly ownId: string
-}
+
 /** Identifies a delayed message, either by its id or by its topic and idempotency key. */
-export type MessageName = string | KeyedName | OwnName
+export type MessageName = string | KeyedName
 
 /** The result of sending a delayed message. */
 export interface SentDelayed {

@@ -19,7 +19,7 @@ import { requestPartition } from '../cluster/partition-request.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import { hasTimeToRetry, retrying } from '../deadlines.ts'
 import { contentOf, type EntryContent } from './delayed-content.ts'
-import { type DelayedMessage, type NamedDelay, type OwnName, stateNames } from './delayed-message.ts'
+import { type DelayedMessage, type KeyedName, type NamedDelay, stateNames } from './delayed-message.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
 import { formatMessageId, messageIdPrefix, type MessagePlace } from './message-id.ts'
 import { NameSearch, type Searched } from './name-search.ts'
@@ -79,19 +79,19 @@ export class DelayedMessages {
   }
 
   /** Queries or changes one message. @param dueMs  the new due time, for `reschedule` */
-  async request (action: Action, name: MessagePlace | OwnName | NamedDelay, dueMs = -1): Promise<DelayedMessage> {
+  async request (action: Action, name: MessagePlace | KeyedName | NamedDelay, dueMs = -1): Promise<DelayedMessage> {
     this.#admission.enter(0)
     try {
       const topic = this.#knownTopic(name) ?? await this.#findTopic(action, name)
       if ('delayName' in name) return await this.anywhere(topic!, action, name.delayName, dueMs)
       if (topic === undefined) return unknown(name, undefined)
-      if (!('ownId' in name)) return await this.requestIn(topic, name.partition, action, name, dueMs)
+      if (!('idempotencyKey' in name)) return await this.requestIn(topic, name.partition, action, name, dueMs)
       const searches = name.partitionBy === undefined
       const message = searches && isQuery(action)
         ? await this.#inHashed(topic, action, name, dueMs)
         : await this.byKey(topic, action, name, dueMs)
       if (message.state !== 'unknown' || !searches || message.topic === null) return message
-      const searched = await this.#briefSearch.find(topic, name.ownId)
+      const searched = await this.#briefSearch.find(topic, name.idempotencyKey)
       return await this.#inFound(searched, isQuery(action) ? action : undefined, name, dueMs, message)
     } finally {
       this.#admission.leave(0)
@@ -100,13 +100,13 @@ export class DelayedMessages {
 
   /** Queries or changes the messages with this name in all partitions. The caller must have been admitted. */
   async anywhere (topic: KnownTopic, action: Action, ownId: string, dueMs = -1): Promise<DelayedMessage> {
-    const name = { topic: topic.name, ownId }
+    const name = { topic: topic.name, idempotencyKey: ownId }
     const searched = isQuery(action) ? this.#briefSearch.find(topic, ownId) : this.search.findOrFail(topic, ownId)
     return await this.#inFound(await searched, action, name, dueMs, unknown(name, topic))
   }
 
   /** Queries or changes a message in the partition that its key selects. The caller must have been admitted. */
-  async byKey (topic: KnownTopic, action: Action, name: OwnName, dueMs = -1): Promise<DelayedMessage> {
+  async byKey (topic: KnownTopic, action: Action, name: KeyedName, dueMs = -1): Promise<DelayedMessage> {
     const message = await this.#inHashed(topic, action, name, dueMs)
     if (message.state !== 'unknown' || !await this.#hasMovedKeys(topic)) return message
     return await this.#inHashed((await this.#findTopic(action, name))!, action, name, dueMs)
@@ -129,7 +129,7 @@ export class DelayedMessages {
   async #inFound (
     { topic, found, unsearched }: Searched,
     action: Action | undefined,
-    name: OwnName,
+    name: KeyedName,
     dueMs: number,
     missed: DelayedMessage
   ): Promise<DelayedMessage> {
@@ -156,8 +156,8 @@ export class DelayedMessages {
   }
 
   /** Kafka's clients and older SDKs ignore a pinned number of partitions, so a key may be in one of two. */
-  async #inHashed (topic: KnownTopic, action: Action, name: OwnName, dueMs: number): Promise<DelayedMessage> {
-    const text = name.partitionBy ?? name.ownId
+  async #inHashed (topic: KnownTopic, action: Action, name: KeyedName, dueMs: number): Promise<DelayedMessage> {
+    const text = name.partitionBy ?? name.idempotencyKey
     const message = await this.requestIn(topic, partitionOfKey(topic, text), action, name, dueMs)
     if (message.state !== 'unknown' || topic.keyPartitions === undefined) return message
     return await this.requestIn(
@@ -174,12 +174,12 @@ export class DelayedMessages {
     topic: KnownTopic,
     partition: number,
     action: Action,
-    name: MessagePlace | OwnName,
+    name: MessagePlace | KeyedName,
     dueMs = -1
   ): Promise<DelayedMessage> {
     if (partition >= topic.partitions.length) return unknown(name, topic)
-    const target = 'ownId' in name
-      ? { offset: -1, ownId: name.ownId, dueMs }
+    const target = 'idempotencyKey' in name
+      ? { offset: -1, ownId: name.idempotencyKey, dueMs }
       : { offset: name.offset, ownId: null, dueMs }
     const deadlineMs = systemClock.monotonicMs() + this.#router.cluster.timeoutMs
     const { batch, response } = this.#filling(action, topic, partition)
@@ -215,7 +215,7 @@ export class DelayedMessages {
     }, error => error instanceof BrokerError && error.canRetry)
   }
 
-  #knownTopic (name: MessagePlace | OwnName | NamedDelay): KnownTopic | undefined {
+  #knownTopic (name: MessagePlace | KeyedName | NamedDelay): KnownTopic | undefined {
     return 'topic' in name ? this.#router.get(name.topic) : this.#router.getByPrefix(name.topicPrefix)
   }
 
@@ -223,7 +223,7 @@ export class DelayedMessages {
    * Looks up the message's topic. It returns undefined if no topic matches the prefix of a message id.
    * @throws BrokerError  if the topic is given by name and does not exist
    */
-  async #findTopic (action: Action, name: MessagePlace | OwnName | NamedDelay): Promise<KnownTopic | undefined> {
+  async #findTopic (action: Action, name: MessagePlace | KeyedName | NamedDelay): Promise<KnownTopic | undefined> {
     return 'topic' in name
       ? await this.#router.findFor(isQuery(action) ? 'Read' : 'Write', name.topic, false)
       : await this.#router.findByPrefix(name.topicPrefix)
@@ -263,12 +263,12 @@ function checkEntry ({ errorCode }: PendingEntry): void {
   check(errorCode, causes[errorCode] ?? null)
 }
 
-function unknown (name: MessagePlace | OwnName, topic: KnownTopic | undefined): DelayedMessage {
+function unknown (name: MessagePlace | KeyedName, topic: KnownTopic | undefined): DelayedMessage {
   return {
-    id: 'ownId' in name ? null : formatMessageId(name),
-    ownId: 'ownId' in name ? name.ownId : null,
+    id: 'idempotencyKey' in name ? null : formatMessageId(name),
+    ownId: 'idempotencyKey' in name ? name.idempotencyKey : null,
     topic: topic?.name ?? null,
-    partition: topic === undefined || 'ownId' in name ? null : name.partition,
+    partition: topic === undefined || 'idempotencyKey' in name ? null : name.partition,
     state: 'unknown',
     due: null,
     bytes: 0,

@@ -9,7 +9,6 @@ import {
   type CallOptions,
   type Duration,
   durationMs,
-  type HeaderValue,
   type PointInTime,
   momentMs,
   optionsProblem,
@@ -35,7 +34,6 @@ import type {
   MessageName,
   NamedDelay,
   OutcomeListener,
-  OwnName,
   SentDelayed
 } from './delayed-message.ts'
 import type { DelayedReports } from './delayed-list.ts'
@@ -168,7 +166,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
 
   /** Takes one of the predefined delays. @prefer Producer.send */
   produceDelayed (
-    message: ProduceMessage<Key, Value, HeaderValue>,
+    message: ProduceMessage<Key, Value>,
     level: DelayLevel,
     options?: DelayOptions
   ): Promise<SentDelayed> {
@@ -182,7 +180,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
 
   /** @prefer Producer.send */
   produceDelayedAt (
-    message: ProduceMessage<Key, Value, HeaderValue>,
+    message: ProduceMessage<Key, Value>,
     at: PointInTime,
     options?: DelayOptions
   ): Promise<SentDelayed> {
@@ -193,7 +191,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
 
   /** @prefer Producer.send */
   produceDelayedAfter (
-    message: ProduceMessage<Key, Value, HeaderValue>,
+    message: ProduceMessage<Key, Value>,
     delay: Duration,
     options?: DelayOptions
   ): Promise<SentDelayed> {
@@ -204,7 +202,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
 
   /** @prefer Producer.send */
   sendDelayed (
-    message: ProduceMessage<Key, Value, HeaderValue>,
+    message: ProduceMessage<Key, Value>,
     deliveryTime: PointInTime,
     options?: DelayOptions
   ): Promise<SentDelayed> {
@@ -343,7 +341,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    */
   async setSchedule (
     name: string,
-    message: Omit<ProduceMessage<Key, Value, HeaderValue>, 'timestamp'>,
+    message: Omit<ProduceMessage<Key, Value>, 'timestamp'>,
     timing: ScheduleTiming,
     options?: CallOptions
   ): Promise<Schedule> {
@@ -448,7 +446,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
 
   /** Validates and sends a message. It is not async, to save a promise on a path run up to 100,000 times a second. */
   #put (
-    given: ProduceMessage<Key, Value, HeaderValue>,
+    given: ProduceMessage<Key, Value>,
     header: Delay['header'],
     value: number,
     options: DelayOptions | undefined
@@ -457,10 +455,9 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     let delay: Delay = { header, value }
     try {
       message = serialized(given, this.#serializers)
-      const problem = messageToSendProblem(message, 'key', delayedFields) ?? optionsProblem(options, delayOptionNames)
+      const problem = messageToSendProblem(message, 'key', produceFields) ?? optionsProblem(options, delayOptionNames)
       if (problem !== undefined) throw problem
-      if ('ownId' in message) throw new RingMQError('INVALID_ARGUMENT', 'ownId belongs in the options after the delay')
-      if (options !== undefined) delay = checkedDelay(message, delay, options, 'key', options.ownId)
+      if (options !== undefined) delay = checkedDelay(message, delay, options, 'key')
     } catch (problem) {
       return Promise.reject(problem)
     }
@@ -487,7 +484,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     options: CallOptions | undefined,
     optionNames: readonly string[] = callOptionNames
   ): Promise<DelayedMessage> {
-    const place = typeof name === 'string' ? parseMessageId(name) : ownNameOf(name)
+    const place = typeof name === 'string' ? parseMessageId(name) : copyName(name)
     if (place === undefined) return Promise.reject(invalidArgument('id', name, allowedId))
     const problem = (typeof name === 'string' ? undefined : keyedNameProblem(name)) ??
       optionsProblem(options, optionNames)
@@ -505,14 +502,9 @@ const allowedId =
   'the id of a delayed message, such as 4f1c22ab-0-17; an idempotency key needs its topic: { topic, idempotencyKey }'
 const callOptionNames = ['signal'] as const satisfies ReadonlyArray<keyof CallOptions>
 const queryOptionNames = ['content', 'signal'] as const satisfies ReadonlyArray<keyof QueryOptions>
-const delayOptionNames = [...conditionNames, 'idempotencyKey', 'signal']
+const delayOptionNames = [...conditionNames, 'signal']
 const listOptionNames = ['topic', 'from', 'until', 'signal'] as const satisfies ReadonlyArray<keyof ListOptions>
 const statsOptionNames = ['topic', 'signal'] as const satisfies ReadonlyArray<keyof DelayedStatsOptions>
-/**
- * The known fields of a delayed message. Any other field causes a "has no effect" warning. `ownId` is not valid in a
- * message, but is listed because it already causes an error.
- */
-const delayedFields = [...produceFields, 'ownId']
 const scheduleFields = produceFields.filter(name => name !== 'timestamp')
 
 function nameProblem (name: unknown): RingMQError | undefined {
@@ -520,25 +512,17 @@ function nameProblem (name: unknown): RingMQError | undefined {
   return isGood ? undefined : invalidArgument('name', name, 'a text of 1 to 200 bytes')
 }
 
-const isKeyed = (name: KeyedName | OwnName): name is KeyedName => (name as OwnName)?.ownId === undefined
+const isNamed = (name: KeyedName | NamedDelay): name is NamedDelay => (name as NamedDelay)?.delayName !== undefined
 
-const isNamed = (name: KeyedName | OwnName | NamedDelay): name is NamedDelay =>
-  (name as NamedDelay)?.delayName !== undefined
-
-function ownNameOf (name: KeyedName | OwnName | NamedDelay): OwnName | NamedDelay {
+function copyName (name: KeyedName | NamedDelay): KeyedName | NamedDelay {
   if (isNamed(name)) return { topic: name.topic, delayName: name.delayName }
-  return name && {
-    topic: name.topic,
-    ownId: isKeyed(name) ? name.idempotencyKey : name.ownId,
-    partitionBy: name.partitionBy
-  }
+  return name && { topic: name.topic, idempotencyKey: name.idempotencyKey, partitionBy: name.partitionBy }
 }
 
-function keyedNameProblem (name: KeyedName | OwnName | NamedDelay): RingMQError | undefined {
+function keyedNameProblem (name: KeyedName | NamedDelay): RingMQError | undefined {
   const problem = topicProblem(name?.topic)
   if (problem !== undefined || isNamed(name)) return problem ?? keyProblem('delayName', (name as NamedDelay).delayName)
-  return (isKeyed(name) ? keyProblem('idempotencyKey', name.idempotencyKey) : keyProblem('ownId', name.ownId)) ??
-    optionalKeyProblem('partitionBy', name.partitionBy)
+  return keyProblem('idempotencyKey', name.idempotencyKey) ?? optionalKeyProblem('partitionBy', name.partitionBy)
 }
 
 const noSchedule = ({ topic, name }: ScheduleName): RingMQError =>

@@ -138,7 +138,7 @@ export class DelayedSends {
     const { messages } = this.#writer
     const topic = this.#router.get(topicName) ?? await this.#router.findFor('Write', topicName, false)
     const verb = action === ConditionAction.release ? 'release' : 'cancel'
-    const name = { topic: topicName, ownId, partitionBy }
+    const name = { topic: topicName, idempotencyKey: ownId, partitionBy }
     const isDone = ({ state }: DelayedMessage): boolean => state === (verb === 'cancel' ? 'cancelled' : 'waiting')
     const tryIn = async (partition: number | undefined): Promise<boolean> =>
       partition !== undefined && isDone(await messages.requestIn(topic, partition, verb, name))

@@ -11,11 +11,9 @@ import { isDeepStrictEqual } from 'node:util'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import {
   allowedDuration,
-  type Bytes,
   type CallOptions,
   type Duration,
   durationMs,
-  type HeaderValue,
   optionsProblem,
   type ProduceMessage,
   requireKnownOptions,
@@ -41,7 +39,7 @@ export interface TransactionListener {
    * Runs the local transaction that belongs to a message. If it throws, the outcome is unknown, and the broker later
    * asks a producer of the group for it through `checkLocalTransaction`.
    * @param messageId  the id of the half message, which is already stored
-   * @param message    the message as it was sent. If you send lists as header values, declare it with `HeaderValue`
+   * @param message    the message as it was sent
    */
   executeLocalTransaction(
     transactionId: string,
@@ -153,7 +151,7 @@ export class TransactionProducer {
    * )
    */
   async sendTransactional (
-    message: ProduceMessage<Bytes, Bytes, HeaderValue>,
+    message: ProduceMessage,
     options: SendOptions = {}
   ): Promise<TransactionResult> {
     const { group, topics, listener } = this.#options

@@ -2,7 +2,7 @@
  * The public API for ordered messages. All messages of a message group go to one partition, even after partitions are
  * added, and groups are spread evenly over the partitions. The first call loads the implementation.
  */
-import { type Bytes, type HeaderValue, requireKnownOptions, requireObject } from '../arguments.ts'
+import { type Bytes, requireKnownOptions, requireObject } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { LazyParts } from '../producer/lazy-parts.ts'
 import {
@@ -29,15 +29,13 @@ export type OrderedProducerOptions<Key = Bytes, Value = Bytes> = Omit<
 >
 
 /** The content of an ordered message. The call supplies the topic, and the message group selects the partition. */
-export type MessageContent<Key = Bytes, Value = Bytes, Header extends HeaderValue = HeaderValue> = Omit<
-  MessageToSend<Key, Value, Header>,
+export type MessageContent<Key = Bytes, Value = Bytes> = Omit<
+  MessageToSend<Key, Value>,
   'topic' | 'partition'
 >
 
 /** A message that stays in order with the other messages of its group. */
-export interface OrderedMessage<Key = Bytes, Value = Bytes, Header extends HeaderValue = Bytes | null>
-  extends MessageContent<Key, Value, Header>
-{
+export interface OrderedMessage<Key = Bytes, Value = Bytes> extends MessageContent<Key, Value> {
   /** Identifies the messages that must stay in order, such as a customer id. It is also the default for `key`. */
   readonly messageGroup: string
 }
@@ -79,7 +77,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example await producer.send({ topic: 'orders', messageGroup: 'anna', value: 'paid' })
    */
-  async send (message: OrderedMessage<Key, Value, HeaderValue> & { readonly topic: string }): Promise<SentMessage> {
+  async send (message: OrderedMessage<Key, Value> & { readonly topic: string }): Promise<SentMessage> {
     warnOfSendOptions(arguments[1])
     return await this.#sendOne(this.#grouped(message?.topic, message?.messageGroup, message))
   }
@@ -87,7 +85,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
   /** Sends a list, and rejects with a `SendBatchError` if some messages may not be stored. @prefer send */
   async sendOrderedMessages (
     topic: string,
-    messages: ReadonlyArray<OrderedMessage<Key, Value, HeaderValue>>
+    messages: ReadonlyArray<OrderedMessage<Key, Value>>
   ): Promise<SentMessage[]> {
     warnOfSendOptions(arguments[2])
     if (!Array.isArray(messages)) {
@@ -121,7 +119,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
   /** `orderKey` is the message group. @prefer send */
   async sendOrdered ({ orderKey, message }: {
     readonly orderKey: string
-    readonly message: Omit<MessageToSend<Key, Value, HeaderValue>, 'partition'>
+    readonly message: Omit<MessageToSend<Key, Value>, 'partition'>
   }): Promise<SentMessage> {
     warnOfSendOptions(arguments[1])
     return await this.#sendOne(this.#grouped(message?.topic, orderKey, message))

@@ -8,13 +8,12 @@ import {
   type Bytes,
   type Duration,
   durationMs,
-  type HeaderValue,
   messageProblem,
   momentMs,
   type ProduceMessage,
   type RawMessage
 } from '../arguments.ts'
-import { conditionFields, type Delay, type DelayConditions } from '../delayed/delay-conditions.ts'
+import { conditionNames, type Delay, type DelayConditions } from '../delayed/delay-conditions.ts'
 import type { CancelOption, ImmediateCondition } from '../delayed/immediate-condition.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { AnyPartitioner } from './producer-options.ts'
@@ -24,9 +23,7 @@ import { isNewWarning, warnOnce } from '../warnings.ts'
  * A message to send. To forward a consumed message, pass it with another topic. It then gets a new partition and
  * timestamp.
  */
-export interface MessageToSend<Key = Bytes, Value = Bytes, Header extends HeaderValue = Bytes | null>
-  extends ProduceMessage<Key, Value, Header>
-{
+export interface MessageToSend<Key = Bytes, Value = Bytes> extends ProduceMessage<Key, Value> {
   /** Delays delivery to consumers by this duration, counted from the message's arrival at the broker. */
   readonly delay?: Duration | undefined
 }
@@ -37,8 +34,8 @@ export const delivery = Symbol('delivery')
 /** The key under which a {@link RawSend} without a delay holds what it cancels or releases. */
 export const condition = Symbol('condition')
 
-/** A serialized message for `send`, whose header values may be lists. */
-export type RawSend = MessageToSend<Bytes, Bytes, HeaderValue> & {
+/** A serialized message for `send`. */
+export type RawSend = MessageToSend & {
   readonly [delivery]?: Delay
   readonly [condition]?: ImmediateCondition
 }
@@ -115,6 +112,10 @@ export function messageToSendProblem (
   for (const name in message) {
     // Checking the common names first keeps this loop cheap enough to run for every message.
     if (name !== 'topic' && name !== 'value' && name !== 'key' && !fields.includes(name)) {
+      // Without its name, a message could be neither found nor cancelled, so a warning is not enough.
+      if (name === 'ownId') {
+        return new RingMQError('INVALID_ARGUMENT', `there is no field ownId${suggestion(name, conditionNames)}`)
+      }
       warnOfField(message, name, fields)
     }
   }
@@ -134,7 +135,7 @@ export function messageToSendProblem (
 function warnOfField (message: object, name: string, fields: readonly string[]): void {
   const value: unknown = message[name as keyof object]
   if (!isNewWarning(name) || value === undefined) return
-  const isCondition = conditionFields.includes(name) || name === 'cancelDelayed'
+  const isCondition = conditionNames.some(known => known === name) || name === 'cancelDelayed'
   // A message with an `offset` was consumed and is being forwarded. Its extra fields and methods are expected.
   if ('offset' in message && (!isCondition || typeof value === 'function')) return
   const hint = isCondition ? `; ${conditionHint(name, fields)}` : suggestion(name, fields)

@@ -1,14 +1,7 @@
 /** The message of `producer.send`, which can also have an idempotency key, a delivery date and conditions. */
 import { isDate } from '../../base/host/realms.ts'
-import {
-  type Bytes,
-  type Duration,
-  durationMs,
-  type HeaderValue,
-  type ProduceMessage,
-  requireMoment
-} from '../arguments.ts'
-import { checkedDelay, conditionFields, type DelayConditions, optionalKeyProblem } from '../delayed/delay-conditions.ts'
+import { type Bytes, type Duration, durationMs, type ProduceMessage, requireMoment } from '../arguments.ts'
+import { checkedDelay, conditionNames, type DelayConditions, optionalKeyProblem } from '../delayed/delay-conditions.ts'
 import { type CancelOption, checkedCancellation, conditionOf } from '../delayed/immediate-condition.ts'
 import { RingMQError } from '../errors/error.ts'
 import { copyMessage } from './copy-message.ts'
@@ -30,7 +23,7 @@ import { warnOnce } from '../warnings.ts'
  * and `release` look.
  */
 export interface OutgoingMessage<Key = Bytes, Value = Bytes>
-  extends ProduceMessage<Key, Value, HeaderValue>, Omit<DelayConditions, 'ownId'>, CancelOption
+  extends ProduceMessage<Key, Value>, DelayConditions, CancelOption
 {
   /** Delays delivery by a duration, counted from the message's arrival at the broker, or until a date. */
   readonly delay?: Duration | Date | undefined
@@ -43,7 +36,7 @@ export interface OutgoingMessage<Key = Bytes, Value = Bytes>
 }
 
 const immediateFields = [...sendFields, 'idempotencyKey']
-const delayedFields = [...sendFields, ...conditionFields]
+const delayedFields = [...sendFields, ...conditionNames]
 
 /**
  * Validates a message and converts it for the writers. It is copied only if it has a delay, a condition or an
@@ -61,7 +54,7 @@ export function checkedMessage (given: OutgoingMessage, partitioner: AnyPartitio
   return own === undefined ? message : Object.assign(copyMessage(message), { [condition]: own })
 }
 
-/** Like {@link checkedMessage}, for a transaction. The conditions of earlier versions act only beside a `delayName`. */
+/** Like {@link checkedMessage}, for a transaction. Its conditions act only beside a `delayName`. */
 export function checkedInTransaction (given: TransactionalMessage, partitioner: AnyPartitioner): RawSend {
   if (given?.delayName !== undefined) {
     if (given.delay === undefined) throw missingDelay()

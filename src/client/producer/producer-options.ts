@@ -7,13 +7,13 @@ import {
   type Duration,
   durationMs,
   type HeaderValue,
+  type ProduceMessage,
   requireKnownOptions,
   requireObject,
   type Size,
   sizeBytes
 } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
-import type { PartitionByParts } from './partition-by.ts'
 import type { SerializerOptions } from './serializers.ts'
 
 /** The allowed values of each option. The first one is the default. */
@@ -48,13 +48,8 @@ export interface MessageToPartition {
   readonly headers: Readonly<Record<string, HeaderValue>>
 }
 
-/**
- * A function `(message: ProduceMessage<Key, Value, HeaderValue>) => string`. Options that are declared with one type of
- * key and value also fit a producer of another, so a shared function must handle the messages of both.
- *
- * @opaque
- */
-export type PartitionBy<Key, Value> = PartitionByParts<Key, Value>['whole']
+/** Returns the text that selects the partition of a message. */
+export type PartitionBy<Key, Value> = (message: ProduceMessage<Key, Value>) => string
 
 /** Options of producers and consumers that run transactions. */
 export interface TransactionIdOptions {

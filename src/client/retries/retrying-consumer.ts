@@ -2,7 +2,7 @@
  * The public API of the consumer that retries failed messages with a back-off. The first call loads the implementation.
  */
 import type { CallOptions, Duration } from '../arguments.ts'
-import type { MessageContext, StandIn } from '../attempts/contexts.ts'
+import type { MessageContext } from '../attempts/contexts.ts'
 import type { MessageAttempt, TimeLimit } from '../attempts/message-attempt.ts'
 import { checkedOnGiveUp, checkedRetries, checkedTimeoutMs, type GiveUpListener } from '../attempts/retry-rules.ts'
 import {
@@ -12,7 +12,6 @@ import {
   loopOptions,
   requireWhole
 } from '../consumer/consumer-options.ts'
-import type { WorkContext } from '../consumer/reading.ts'
 import type { Runs } from '../runs.ts'
 import { Deserializer } from '../consumer/deserializers.ts'
 import { GroupConsumer } from '../consumer/group-consumer.ts'
@@ -104,8 +103,8 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
    *
    * @example await consumer.forEach(({ value }) => sendMail(value))
    */
-  async forEach<Fake extends StandIn<WorkContext> = never> (
-    work: (message: RetriedMessage<Key, Value>, context: MessageContext | Fake['context']) => unknown,
+  async forEach (
+    work: (message: RetriedMessage<Key, Value>, context: MessageContext) => unknown,
     options: RetryingRunOptions = {}
   ): Promise<void> {
     checkCall(work, options, ['concurrency'])
@@ -123,13 +122,5 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
       const rules = { policy: this.#policy, limit: this.#limit, onGiveUp: this.#onGiveUp }
       await consumeRetrying(client, { ...rules, loop, transactions, work: tracedWork, concurrency }, signals)
     })
-  }
-
-  /** @prefer forEach */
-  async run<Fake extends StandIn<WorkContext> = never> (
-    work: (message: RetriedMessage<Key, Value>, context: MessageContext | Fake['context']) => void | Promise<void>,
-    options?: RetryingRunOptions
-  ): Promise<void> {
-    await this.forEach(work, options)
   }
 }

@@ -78,7 +78,7 @@ const interrupted = Symbol('interrupted')
 /** How long a message waits at least if it fails while its original partition is paused. */
 const pausedMs = 1000
 
-const signalsOf = ({ context, expired }: Reading): AbortSignal[] => [context.signal, context.abandoned, expired]
+const signalsOf = ({ context, expired }: Reading): AbortSignal[] => [context.abandoned, expired]
 
 export class RetryingWork implements ReadingWork {
   readonly #reading: Reading
@@ -210,8 +210,7 @@ export class RetryingWork implements ReadingWork {
   readonly #tellAttempts = (): void => {
     const { expired } = this.#reading
     for (const { attempt, first } of this.#sequences.values()) {
-      const { signal, abandoned } = first.backlog.handlers.context
-      if (signal.aborted) attempt?.interrupt(signal.reason)
+      const { abandoned } = first.backlog.handlers.context
       if (abandoned.aborted || expired.aborted) attempt?.abandon(abandoned.reason ?? expired.reason)
       if (expired.aborted) attempt?.end()
     }
@@ -388,7 +387,6 @@ export class RetryingWork implements ReadingWork {
       this.#options.onError(error)
     } finally {
       sequence.attempt = undefined
-      attempt.handOver(backlog.handlers.context)
     }
     const waitMs = attempt.postponedMs()
     if (waitMs === undefined) return undefined

@@ -55,7 +55,7 @@ export class ShareAttempts {
     try {
       await handler(this.#original(delivery), running)
     } catch (error) {
-      const signal = running.signalOf('interrupted')
+      const { signal } = running
       const isInterrupted = signal.aborted || !lock.isHeld
       if (!(isInterrupted && isErrorNamed(error, 'AbortError'))) onError(error)
       if (running.postponedMs() === undefined) {

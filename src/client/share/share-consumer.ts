@@ -1,6 +1,6 @@
 /** The public API of the consumer for share groups. The first call loads the implementation. */
 import { isRegExp } from '../../base/host/realms.ts'
-import { consumerWaitDaysMax, shareBackOffMsMax } from '../../protocol/domain/dead-letters.ts'
+import { consumerWaitDaysMax } from '../../protocol/domain/dead-letters.ts'
 import {
   type CallOptions,
   type Duration,
@@ -9,15 +9,13 @@ import {
   requireObject,
   requireTopics
 } from '../arguments.ts'
-import type { MessageContext, StandIn } from '../attempts/contexts.ts'
 import type { MessageAttempt } from '../attempts/message-attempt.ts'
 import {
   checkedBackOff,
   checkedOnGiveUp,
   checkedRetries,
   checkedTimeoutMs,
-  type GiveUpListener,
-  twoNames
+  type GiveUpListener
 } from '../attempts/retry-rules.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { checkCall, loopOptions, requireWhole } from '../consumer/consumer-options.ts'
@@ -28,7 +26,7 @@ import type { MessageBackOff } from '../retries/retry-policy.ts'
 import { type CloseOptions, Runs } from '../runs.ts'
 import { traced } from '../tracing/tracing.ts'
 import type { AttemptHandler } from './share-attempts.ts'
-import type { ShareContext, SharedMessage } from './share-handler.ts'
+import type { SharedMessage, ShareHandler } from './share-handler.ts'
 import type { ShareOptions } from './share-setup.ts'
 
 /**
@@ -50,16 +48,12 @@ export interface ShareConsumerOptions<Key = Buffer, Value = Buffer> extends Dese
    * In a group that is ordered by key it is `Infinity`, because later messages overtake a dead letter.
    */
   readonly retries?: number | undefined
-  /** The same count. @prefer retries */
-  readonly maxRetries?: number | undefined
   /**
    * How long a message waits after its first failure. The delay doubles with each further failure, up to an hour, and
    * jitter adds up to a quarter. A function chooses each delay itself. Without this option, the delay doubles from the
    * group's setting, which is 1 s for a new group, to 30 s.
    */
   readonly backOff?: Duration | MessageBackOff | undefined
-  /** The first wait, which is stored as a setting of the group and doubles up to 30 s. @prefer backOff */
-  readonly retryDelay?: Duration | undefined
   /**
    * How long a handler may run; unlimited by default. Its `cutoff` is then aborted, and the attempt fails if it throws.
    * A handler that keeps running is abandoned 1 s later, or after the lock duration (30 s) in an ordered group.
@@ -92,9 +86,7 @@ const optionNames = [
   'topics',
   'orderBy',
   'retries',
-  'maxRetries',
   'backOff',
-  'retryDelay',
   'timeout',
   'onGiveUp',
   'start',
@@ -139,8 +131,8 @@ export class ShareConsumer<Key = Buffer, Value = Buffer> {
    *   has members that use another `orderBy` or `isolation`
    * @example await client.shareConsumer({ group: 'mails', topics: ['orders'] }).run(({ value }) => sendMail(value))
    */
-  async run<Fake extends StandIn<ShareContext> = never> (
-    work: (message: SharedMessage<Key, Value>, context: MessageContext | Fake['context']) => unknown,
+  async run (
+    work: ShareHandler<Key, Value>,
     options: ShareRunOptions = {}
   ): Promise<void> {
     checkCall(work, options, ['concurrency'])
@@ -176,20 +168,12 @@ function checkedOptions (options: ShareConsumerOptions<unknown, unknown>): Share
   }
   requireTopics(options.topics)
   const { group, topics, start, isolation, onError } = loopOptions(options, optionNames, options.isolation)
-  const { orderBy, maxRetries, retries = maxRetries, backOff, retryDelay, timeout } = options
+  const { orderBy, retries, backOff, timeout } = options
   if (![undefined, 'key', 'none'].includes(orderBy)) throw invalidArgument('orderBy', orderBy, 'key or none')
-  if (options.retries !== undefined && maxRetries !== undefined) throw twoNames('retries', 'maxRetries')
-  if (backOff !== undefined && retryDelay !== undefined) throw twoNames('backOff', 'retryDelay')
-  if (retries !== undefined && retries !== Infinity) {
-    checkedRetries(maxRetries === undefined ? 'retries' : 'maxRetries', retries)
-  }
+  if (retries !== undefined && retries !== Infinity) checkedRetries('retries', retries)
   const waits = backOff === undefined ? undefined : checkedBackOff(backOff, consumerWaitDaysMax)
-  const first = typeof backOff === 'function' ? undefined : backOff ?? retryDelay
+  const first = typeof backOff === 'function' ? undefined : backOff
   const firstWaitMs = first === undefined ? undefined : durationMs(first) ?? Infinity
-  if (retryDelay !== undefined && firstWaitMs! > shareBackOffMsMax) {
-    const allowed = "milliseconds, or a text such as '500ms' or '5s'; at most 30s, whereas backOff may be longer"
-    throw invalidArgument('retryDelay', retryDelay, allowed)
-  }
   const timeoutMs = checkedTimeoutMs(timeout)
   const onGiveUp = checkedOnGiveUp(options.onGiveUp)
   return { group, topics, start, isolation, onError, onGiveUp, orderBy, retries, waits, firstWaitMs, timeoutMs }

@@ -4,7 +4,6 @@ import { timeoutSignal } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { Admission } from '../admission.ts'
-import type { HeaderValue } from '../arguments.ts'
 import { BatchBuilder, codecFor } from '../producer/batch-builder.ts'
 import { check, checkTopic } from '../errors/broker-error.ts'
 import { brokerTimeoutMs } from '../deadlines.ts'
@@ -149,7 +148,7 @@ export class OpenTransaction implements Transaction {
     return undefined
   }
 
-  send (given: MessageToSend<unknown, unknown, HeaderValue>, serializers?: AnySerializers): Promise<SentMessage> {
+  send (given: MessageToSend<unknown, unknown>, serializers?: AnySerializers): Promise<SentMessage> {
     return this.#track(async () => {
       const message = checkedInTransaction(serialized<RawSend>(given, serializers), this.#settings.partitioner)
       if (message[condition] !== undefined) {

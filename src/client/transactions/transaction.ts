@@ -1,5 +1,5 @@
 /** The public types that a transaction's callback uses. */
-import type { Bytes, HeaderValue } from '../arguments.ts'
+import type { Bytes } from '../arguments.ts'
 import type { DelayConditions } from '../delayed/delay-conditions.ts'
 import type { CancelOption } from '../delayed/immediate-condition.ts'
 import type { MessageToSend, SentMessage } from '../producer/message-to-send.ts'
@@ -31,7 +31,7 @@ export interface GroupMemberName {
 
 /** A message for a transaction. Its delay and its cancellation take effect at the commit. */
 export interface TransactionalMessage<Key = Bytes, Value = Bytes>
-  extends MessageToSend<Key, Value, HeaderValue>, Pick<DelayConditions, 'delayName'>, CancelOption
+  extends MessageToSend<Key, Value>, Pick<DelayConditions, 'delayName'>, CancelOption
 {
   /** If true, a message with a `delayName` takes the place of a waiting one with that name. */
   readonly replace?: boolean | undefined

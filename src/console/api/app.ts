@@ -6,7 +6,7 @@ import { maybeCollectGarbage, messageMemory, workMemory } from '../memory-pool.t
 import type { RouteContext, RouteEnv } from '../route-context.ts'
 import { readInput } from './input.ts'
 import { Output } from './output.ts'
-import { notFound, ProblemError, problemOf, problemResponse, Refusal } from './problem.ts'
+import { invalid, notFound, ProblemError, problemOf, problemResponse, Refusal } from './problem.ts'
 import { basePath, type Route } from './route.ts'
 import { sections } from './sections.ts'
 
@@ -34,6 +34,12 @@ api.get(documentPath, async ({ env: { context } }) => {
   document ??= (await import('./openapi.ts')).openApiDocument(sections, context.pathPrefix)
   return json(context, document)
 })
+
+// A caller would take the status 404 to mean that no job has the key.
+api.all(
+  `${basePath}/tubes/:tube/own-ids/*`,
+  () => problemResponse(problemOf(invalid('there is no route with own-ids; did you mean idempotency-keys?')))
+)
 
 api.all(
   '*',

@@ -3,6 +3,7 @@ import * as v from 'valibot'
 import { parseKeeping } from '../../base/text/json-text.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { decodeText } from '../../base/text/text-encoding.ts'
+import { replacementOf } from '../../base/text/removed-names.ts'
 import { shown } from '../../client/errors/error.ts'
 import { maybeCollectGarbage, workMemory } from '../memory-pool.ts'
 import type { RouteContext } from '../route-context.ts'
@@ -89,6 +90,7 @@ interface Typed {
   readonly type: string
   readonly wrapped?: Typed
   readonly item?: Typed
+  readonly entries?: Readonly<Record<string, Typed>>
 }
 
 const unwrapped = (schema: Typed): Typed => schema.wrapped === undefined ? schema : unwrapped(schema.wrapped)
@@ -130,7 +132,17 @@ function validated (place: string, schema: v.GenericSchema, value: unknown): unk
   if (Array.isArray(value) && schema.type !== 'array') throw invalid(`${place}: expected an object, not a list`)
   const { success, output, issues } = v.safeParse(schema, value, { abortEarly: true, message: issueText })
   if (success) return output
-  throw invalid(`${[place, ...issues[0].path?.map(({ key }) => key) ?? []].join('.')}: ${issues[0].message}`)
+  const path = issues[0].path?.map(({ key }) => String(key)) ?? []
+  throw invalid(`${[place, ...path].join('.')}: ${issues[0].message}${replacementHint(schema, path)}`)
+}
+
+/** Names the replacement if the path leads to a field that was removed. */
+function replacementHint (schema: Typed | undefined, [key, ...rest]: readonly string[]): string {
+  if (schema === undefined || key === undefined) return ''
+  const { item, entries = {} } = unwrapped(schema)
+  if (Object.hasOwn(entries, key) || item !== undefined) return replacementHint(item ?? entries[key], rest)
+  const replacement = replacementOf(key, Object.keys(entries))
+  return replacement === undefined ? '' : `; did you mean ${replacement}?`
 }
 
 /** Describes a validation error. Unlike valibot, it never quotes the value, which may be a password or huge. */

@@ -25,8 +25,6 @@ export interface PutOptions {
    * job and returns the id of the existing one.
    */
   readonly idempotencyKey?: string | undefined
-  /** @prefer idempotencyKey */
-  readonly uniqueId?: string | undefined
   /**
    * A fairness key of up to 200 bytes, such as a tenant. Among jobs of equal priority, the key with the fewest running
    * jobs goes first, so one key's backlog does not hold up the others. `setLimits` can also limit each key.
@@ -54,7 +52,6 @@ export const putOptionNames = [
   'delay',
   'ttr',
   'idempotencyKey',
-  'uniqueId',
   ...optionNames,
   'debounceId'
 ] as const satisfies ReadonlyArray<keyof PutOptions>
@@ -72,7 +69,6 @@ const timingAdvice = "it belongs in a schedule's timing, beside every or cron"
 /** Hints for the error message when a caller uses an option name from BullMQ or from the command line. */
 const advice = new Map<string, string>([
   ['jobId', 'to give a job a name of your own, use idempotencyKey'],
-  ['ownId', 'to give a job a name of your own, use idempotencyKey'],
   ['tube', 'the library calls a tube a topic'],
   ['attempts', 'a Task takes retries, and setLimits takes attemptsMax'],
   ['maxRetries', 'a Task takes retries'],
@@ -100,12 +96,6 @@ export function rejecting<T> (call: () => Promise<T>): Promise<T> {
   }
 }
 
-export function idempotencyKeyOf ({ idempotencyKey, uniqueId }: PutOptions): string | undefined {
-  if (idempotencyKey === undefined) return checkedText('uniqueId', uniqueId)
-  if (uniqueId === undefined) return checkedText('idempotencyKey', idempotencyKey)
-  throw rejection('uniqueId is another name for idempotencyKey: give only one of them')
-}
-
 export function newJob (given: JobToPut): NewJob {
   const { topic, body, priority, delay, ttr, debounceId } = given
   const bytes = checkedBuffer('body', body)
@@ -119,7 +109,7 @@ export function newJob (given: JobToPut): NewJob {
     priority: checkedPriority(priority) ?? jobDefaults.priority,
     delayMs: checkedDelay(delay),
     ttrMs: checkedDuration('ttr', ttr, 1) ?? jobDefaults.ttrMs,
-    uniqueId: idempotencyKeyOf(given)
+    uniqueId: checkedText('idempotencyKey', given.idempotencyKey)
   }
   if (debounceId === undefined && optionNames.every(name => given[name] === undefined)) return job
   if (debounceId !== undefined && job.uniqueId !== undefined) {

@@ -26,13 +26,13 @@ import type { ChildFailurePolicy, NewFlowJob, NewSchedule, StoredLimits } from '
 import { withFeature } from './support.ts'
 
 /** A job of a flow below its root. */
-export interface FlowChild extends Omit<JobToPut, 'idempotencyKey' | 'uniqueId' | 'debounceId'> {
+export interface FlowChild extends Omit<JobToPut, 'idempotencyKey' | 'debounceId'> {
   /** The jobs that must finish before this one runs; at most 1,000. */
   readonly children?: readonly FlowChild[] | undefined
 }
 
 /** A tree of jobs for `queue.putFlow`: at most 10,000 jobs, 24 MiB and 100 levels. */
-export interface Flow extends FlowChild, Pick<JobToPut, 'idempotencyKey' | 'uniqueId'> {
+export interface Flow extends FlowChild, Pick<JobToPut, 'idempotencyKey'> {
   /**
    * What happens when a job other than the root is buried. With `'fail'`, the default, its ancestors wait and count as
    * failed until the job is kicked. With `'run'`, the job fails for good, and its parent runs without the result.
@@ -41,7 +41,7 @@ export interface Flow extends FlowChild, Pick<JobToPut, 'idempotencyKey' | 'uniq
 }
 
 /** The job or flow that a schedule puts at each run. */
-export interface ScheduledJob extends Omit<Flow, 'delay' | 'idempotencyKey' | 'uniqueId'> {}
+export interface ScheduledJob extends Omit<Flow, 'delay' | 'idempotencyKey'> {}
 
 /** The limits of a topic, for all its workers together. An omitted limit does not apply. */
 export interface Limits {
@@ -70,7 +70,7 @@ export interface Limits {
 
 const childNames = ['topic', 'body', ...putOptionNames.filter(name => name !== 'debounceId'), 'children']
 const rootNames = [...childNames, 'onChildFailure']
-const scheduledNames = rootNames.filter(name => !['delay', 'idempotencyKey', 'uniqueId'].includes(name))
+const scheduledNames = rootNames.filter(name => !['delay', 'idempotencyKey'].includes(name))
 const limitNames = ['concurrency', 'keyConcurrency', 'rate', 'burst', 'keyRate', 'keyBurst', 'attemptsMax'] as const
 
 /** Validates a flow and flattens its tree into a list, in which children come before their parents. */

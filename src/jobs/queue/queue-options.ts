@@ -45,12 +45,6 @@ export interface StopOptions {
   readonly timeout?: Duration | undefined
 }
 
-/** Names a job for `cancel` by `uniqueId`, the other name of `idempotencyKey`. @prefer JobQueue.cancel */
-export interface UniqueJob {
-  readonly topic: string
-  readonly uniqueId: string
-}
-
 /** Options of `queue.search`. */
 export interface SearchOptions {
   /** Only jobs in this state match. Jobs that wait for other jobs count as delayed. */

@@ -171,9 +171,6 @@ export interface NewSchedule {
   readonly timing: Timing
 }
 
-/** @prefer JobScheduleInfo */
-export type SeenSchedule = JobScheduleInfo
-
 /** The information that a storage returns about each schedule. */
 export interface JobScheduleInfo {
   readonly name: string

@@ -64,6 +64,3 @@ export interface JobInfo extends StoredJob {
   /** The id of the job's parent in a flow. */
   readonly parent?: number | undefined
 }
-
-/** @prefer JobInfo */
-export type SeenJob = JobInfo

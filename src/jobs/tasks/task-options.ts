@@ -18,7 +18,7 @@ import {
   warnIfSeconds
 } from '../queue/arguments.ts'
 import type { Job } from '../job.ts'
-import type { ChildStatus, TaskChildStatus, TaskStatus } from '../job-status.ts'
+import type { TaskChildStatus, TaskStatus } from '../job-status.ts'
 import { checkedDefaults, type DefaultJobOptions } from './job-defaults.ts'
 import type { Json } from './json.ts'
 import { ResultFormat, type ResultSerializer } from './result-format.ts'
@@ -48,46 +48,19 @@ export interface Serializer<T> {
   deserialize(body: Buffer): T
 }
 
-/** The basic part of a {@link TaskContext}, which is all that a unit test must provide for most handlers. */
-export interface TaskRun<Progress = unknown> {
+/** What a handler receives in addition to its value. */
+export interface JobContext<Progress = unknown> extends AttemptContext {
   readonly job: Job
   /**
-   * Aborted when the handler should end: it has timed out, the job is cancelled or lost, or the timeout of `close` has
-   * expired. A handler that ends with its work undone must throw, for example with `signal.throwIfAborted()`: returning
-   * after its own timeout completes the job.
-   * @prefer AttemptContext.cutoff
+   * Releases the job to run again after a delay or at a date, for example at a rate limit. This does not count as a
+   * failure or use up a retry. The handler should return afterwards.
    */
-  readonly signal: AbortSignal
-  /**
-   * Releases the job to run again after `delay`, for example at a rate limit. This does not count as a failure or use
-   * up a retry. The handler should return afterwards.
-   */
-  readonly postpone: (delay: Duration) => Promise<void>
+  readonly postpone: (delay: Duration | Date, options?: PostponeOptions) => Promise<void>
   /**
    * Reports the job's progress, which can be any JSON value of up to 1 KiB. The latest value is sent in the background,
    * at most ten times a second. A value that cannot be sent does not fail the job; `onError` gets the first such error.
    */
   readonly progress: (progress: Progress) => void
-  /** Returns what has become of the job's children in a flow, in the order in which they were put. */
-  readonly children: <Result = unknown>() => Promise<Array<ChildStatus<Result, unknown>>>
-}
-
-/** What a handler receives in addition to its value. */
-export interface JobContext<Progress = unknown> extends TaskContext<Progress>, AttemptContext {
-  /** Releases the job to run again after a delay or at a date, without using up a retry. */
-  postpone(this: void, delay: Duration | Date, options?: PostponeOptions): Promise<void>
-}
-
-/** Options of `postpone` in a task. */
-export interface PostponeOptions {
-  /** Whether the other jobs with this job's key wait for the delay too; false by default. */
-  readonly holdKey?: boolean | undefined
-}
-
-/** A {@link JobContext} without `cutoff`, `postponements` and the options of `postpone`. */
-export interface TaskContext<Progress = unknown> extends TaskRun<Progress> {
-  /** Releases the job to run again after a delay or at a date, without using up a retry. */
-  postpone(this: void, delay: Duration | Date): Promise<void>
   /**
    * Returns the results of the job's children in a flow, in the order in which they were put. Given a task, it returns
    * those of that task's children, with their type and through its `resultSerializer`. If a child has failed, was
@@ -102,7 +75,13 @@ export interface TaskContext<Progress = unknown> extends TaskRun<Progress> {
    * JSON. One that is not JSON comes as a string, or as a Buffer if it is not UTF-8. A result that could not be stored
    * causes a warning. If the handler reads it and never looks at `isResultDropped`, its job is buried.
    */
-  readonly children: (<Result = unknown>() => Promise<Array<TaskChildStatus<Result>>>) & TaskRun['children']
+  readonly children: <Result = unknown>() => Promise<Array<TaskChildStatus<Result>>>
+}
+
+/** Options of `postpone` in a task. */
+export interface PostponeOptions {
+  /** Whether the other jobs with this job's key wait for the delay too; false by default. */
+  readonly holdKey?: boolean | undefined
 }
 
 /** A task that a handler passes to `results(task)`. TypeScript uses it to infer the type of the results. */
@@ -112,23 +91,25 @@ export interface ResultSource<Result, Read = Json<Result>> {
 }
 
 /**
- * Options of `new Task()`. `T` is the type of its values, `Result` what its handler returns, and `Progress` what it
- * reports. For a task whose handler is absent or calls `results`, use the type {@link TaskDefinition}.
+ * Options of `new Task()`. `T` is the type of its values, `Result` what its handler returns, `Progress` what it
+ * reports, and `Read` the type of a stored result.
  */
-export interface TaskOptions<T, Result = unknown, Progress = unknown> {
+export interface TaskOptions<T, Result = unknown, Progress = unknown, Read = Json<Result>> {
   /** The name of the tube that holds the task's jobs. */
   readonly topic: string
   /**
    * Processes one job. The job is complete when the handler returns. It is retried later if the handler throws, or
    * buried at once for a {@link PermanentError}. A crash or the timeout of `close` can also repeat a job, so the
-   * handler must be safe to run twice.
+   * handler must be safe to run twice. A task that only puts jobs needs no handler.
    *
    * If the job was put with `keep` or is a child in a flow, the return value is stored as JSON of at most 64 KiB. If
    * that fails, `onError` is called, and the job completes with `isResultDropped`.
    */
-  readonly handler: (value: T, run: TaskRun<Progress>) => Result | PromiseLike<Result>
+  readonly handler?: ((value: T, context: JobContext<Progress>) => Result | PromiseLike<Result>) | undefined
   /** Converts values to job bodies and back; JSON by default. It does not apply to results. */
   readonly serializer?: Serializer<T> | undefined
+  /** Converts results to bytes and back; JSON by default. Workers and the readers of results need the same one. */
+  readonly resultSerializer?: ResultSerializer<Result, Read> | undefined
   /** Options for every job that this task puts, also in flows and schedules. A call's own options take precedence. */
   readonly defaultJobOptions?: DefaultJobOptions | undefined
   /** How many jobs are processed at the same time; 1 by default. A handler keeps its slot until it returns. */
@@ -153,36 +134,6 @@ export interface TaskOptions<T, Result = unknown, Progress = unknown> {
   readonly onError?: ((error: unknown, job: Job | undefined) => void) | undefined
 }
 
-/** Like {@link TaskOptions}, but the handler is optional. `new Task()` gives it a {@link JobContext} as `Context`. */
-export interface TaskDefinition<
-  T,
-  Result = unknown,
-  Progress = unknown,
-  Read = Json<Result>,
-  Context = TaskContext<Progress>
-> extends Omit<TaskOptions<T>, 'handler'> {
-  /** Processes one job. A task that only puts jobs needs no handler. */
-  readonly handler?: ((value: T, context: Context) => Result | PromiseLike<Result>) | undefined
-  /** Converts results to bytes and back; JSON by default. Workers and the readers of results need the same one. */
-  readonly resultSerializer?: ResultSerializer<Result, Read> | undefined
-}
-
-/**
- * The options in `ConstructorParameters<typeof Task>`. They take the same handlers as `new Task()`, but also serve as
- * a plain {@link TaskDefinition}.
- */
-export interface DerivedDefinition<T, Result, Progress, Read, Context>
-  extends Omit<TaskDefinition<T, Result, Progress, Read>, 'handler'>
-{
-  /** A handler sees a whole context. A caller gets the default of `Given`, and so may pass a {@link TaskContext}. */
-  readonly handler?:
-    (<Given extends { readonly context: Context } = any>(
-      value: T,
-      context: Context | Given['context']
-    ) => Result | PromiseLike<Result>) |
-    undefined
-}
-
 const optionNames = [
   'topic',
   'handler',
@@ -196,13 +147,13 @@ const optionNames = [
   'timeout',
   'onGiveUp',
   'onError'
-] as const satisfies ReadonlyArray<keyof TaskDefinition<unknown>>
+] as const satisfies ReadonlyArray<keyof TaskOptions<unknown>>
 const defaultRetries = 3
 
 /** The options of a task, with their defaults. */
 export interface TaskSettings extends RetryRules<Job> {
   readonly topic: string
-  readonly handler: TaskDefinition<unknown>['handler']
+  readonly handler: TaskOptions<unknown>['handler']
   readonly serializer: Serializer<unknown>
   readonly resultFormat: ResultFormat
   readonly jobDefaults: DefaultJobOptions | undefined
@@ -214,7 +165,7 @@ export interface TaskSettings extends RetryRules<Job> {
 }
 
 /** @throws RingMQError  INVALID_ARGUMENT */
-export function taskSettings (options: Partial<TaskDefinition<unknown>> = {}): TaskSettings {
+export function taskSettings (options: Partial<TaskOptions<unknown>> = {}): TaskSettings {
   checkOptions(options, optionNames)
   const { topic, handler, serializer = json, concurrency = 1, retries = defaultRetries, onGiveUp, onError } = options
   for (const [name, callback] of Object.entries({ handler, onGiveUp, onError })) {

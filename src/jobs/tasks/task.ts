@@ -1,7 +1,6 @@
 /** Runs a handler for each job of a topic, for programs that do not want to reserve and finish jobs by hand. */
 import { recogniseCopies } from '../../base/host/copies.ts'
 import { isPlainObject, isUint8Array } from '../../base/host/realms.ts'
-import type { StandIn } from '../../client/attempts/contexts.ts'
 import { RingMQError, shown } from '../../client/errors/error.ts'
 import type { JobScheduleTiming } from '../../client/schedule-timing.ts'
 import { warnOnce } from '../../client/warnings.ts'
@@ -25,19 +24,10 @@ import { type JobStatus, parsed, parsedStatus, type TaskStatus, type WaitForOpti
 import { type DefaultJobOptions, withDefaults } from './job-defaults.ts'
 import type { Json } from './json.ts'
 import { warnIfJsonChanges } from './json-changes.ts'
-import type { StopOptions, UniqueJob } from '../queue/queue-options.ts'
+import type { StopOptions } from '../queue/queue-options.ts'
 import type { AddedJob } from '../storage/storage-control.ts'
 import type { TaskEvents } from './task-events.ts'
-import {
-  type DerivedDefinition,
-  type JobContext,
-  json,
-  type Serializer,
-  type TaskContext,
-  type TaskDefinition,
-  taskSettings,
-  type ValueToPut
-} from './task-options.ts'
+import { json, type Serializer, type TaskOptions, taskSettings, type ValueToPut } from './task-options.ts'
 import { TaskWorkers } from './task-workers.ts'
 
 const batchJobNames = ['value', ...putOptionNames]
@@ -56,13 +46,7 @@ const batchJobNames = ['value', ...putOptionNames]
  * emails.start()
  * await emails.put({ to: 'anna@example.com' }, { delay: '5m' })
  */
-export class Task<
-  T,
-  Result = unknown,
-  Progress = unknown,
-  Read = Json<Result>,
-  Fake extends StandIn<TaskContext<Progress>> = never
-> {
+export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> {
   readonly #topic: string
   readonly #queue: JobQueue
   readonly #serializer: Serializer<T>
@@ -70,18 +54,9 @@ export class Task<
   readonly #workers: TaskWorkers
 
   /** @throws RingMQError  INVALID_ARGUMENT */
-  constructor (
-    queue: JobQueue,
-    options: TaskDefinition<T, Result, Progress, Read, JobContext<Progress> | Fake['context']>
-  )
-  // No call needs this signature. It comes last, so that `ConstructorParameters` sees it.
-  constructor (
-    queue: JobQueue,
-    options: DerivedDefinition<T, Result, Progress, Read, JobContext<Progress> | Fake['context']>
-  )
-  constructor (queue: JobQueue, options: object) {
+  constructor (queue: JobQueue, options: TaskOptions<T, Result, Progress, Read>) {
     const core = coreOf(queue)
-    const settings = taskSettings(options as TaskDefinition<unknown>)
+    const settings = taskSettings(options as TaskOptions<unknown>)
     this.#topic = settings.topic
     this.#queue = queue
     this.#serializer = settings.serializer as Serializer<T>
@@ -164,7 +139,7 @@ export class Task<
    * @returns false if the job has finished already
    * @throws RingMQError  NOT_FOUND, also for an unfinished job of another topic
    */
-  async cancel (job: number | { readonly idempotencyKey: string } | Pick<UniqueJob, 'uniqueId'>): Promise<boolean> {
+  async cancel (job: number | { readonly idempotencyKey: string }): Promise<boolean> {
     if (typeof job === 'object') return await this.#queue.cancel({ ...job, topic: this.#topic })
     const core = coreOf(this.#queue)
     return await core.call(async storage => {
@@ -240,17 +215,12 @@ export class Task<
    * attempt. Inside a handler of this task, the call only begins to close it.
    */
   async close (options: StopOptions = {}): Promise<void> {
-    await this.stop(options)
-  }
-
-  /** @prefer close */
-  async stop (options: StopOptions = {}): Promise<void> {
     checkOptions(options, ['timeout'])
     await this.#workers.stop(checkedDuration('timeout', options.timeout, 0))
   }
 
   async [Symbol.asyncDispose] (): Promise<void> {
-    await this.stop()
+    await this.close()
   }
 
   #bodyOf (value: T): string | Uint8Array {

@@ -30,11 +30,6 @@ export type BatchHandler<Key = Buffer, Value = Buffer> = (
   context: BatchContext
 ) => unknown
 
-/** @prefer BatchContext */
-export type PortionContext = BatchContext
-/** @prefer BatchHandler */
-export type PortionWorker<Key = Buffer, Value = Buffer> = BatchHandler<Key, Value>
-
 export class BatchWork implements ReadingWork {
   readonly #reading: Reading
   readonly #size: BatchSize

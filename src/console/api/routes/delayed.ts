@@ -3,7 +3,7 @@ import { systemClock } from '../../../base/clock.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { splitContent } from '../../../client/delayed/delayed-content.ts'
 import { listDelayed, type PartitionTotals, partitionTotals } from '../../../client/delayed/delayed-list.ts'
-import type { DelayedMessage, MessageName, NamedDelay } from '../../../client/delayed/delayed-message.ts'
+import type { DelayedMessage, NamedDelay } from '../../../client/delayed/delayed-message.ts'
 import { missText, timelineOf } from '../../../client/delayed/delayed-timeline.ts'
 import { parseMessageId } from '../../../client/delayed/message-id.ts'
 import { ignoreDenial } from '../../../client/errors/broker-error.ts'
@@ -56,7 +56,7 @@ export const delayedRoutes = [
   route(schemas.getDelayed, async (context, { params, query }) => {
     await messageMemory.reserve(context, unpackedBytesMax)
     const [message, content] = splitContent(
-      await context.client.delayedProducer().queryNamed(await nameIn(context, params, query))
+      await context.client.delayedProducer().queryNamed(await nameIn(context, params))
     )
     const history = await timelineOf(context.cluster, message, systemClock.wallMs())
     if (message.unsearched !== undefined) throw notFound(`${shown(params.id)} was not found: ${missText(message)}`)
@@ -70,21 +70,21 @@ export const delayedRoutes = [
     }
   }),
 
-  route(schemas.cancelDelayed, async (context, { params, query }) => {
+  route(schemas.cancelDelayed, async (context, { params }) => {
     return changed(
-      await context.client.delayedProducer().cancelNamed(await nameIn(context, params, query)),
+      await context.client.delayedProducer().cancelNamed(await nameIn(context, params)),
       'cancelled'
     )
   }),
 
-  route(schemas.releaseDelayed, async (context, { params, query }) => {
-    return changed(await context.client.delayedProducer().releaseNamed(await nameIn(context, params, query)), 'waiting')
+  route(schemas.releaseDelayed, async (context, { params }) => {
+    return changed(await context.client.delayedProducer().releaseNamed(await nameIn(context, params)), 'waiting')
   }),
 
-  route(schemas.rescheduleDelayed, async (context, { params, query, body }) => {
+  route(schemas.rescheduleDelayed, async (context, { params, body }) => {
     const atMs = 'at' in body ? body.at : systemClock.wallMs() + body.delay
     return changed(
-      await context.client.delayedProducer().rescheduleNamed(await nameIn(context, params, query), atMs),
+      await context.client.delayedProducer().rescheduleNamed(await nameIn(context, params), atMs),
       'waiting'
     )
   })
@@ -108,26 +108,24 @@ export const halfRoutes = [
   })
 ]
 
-/** Parses the message id or idempotency key in a URL, and checks that an id belongs to the URL's topic. */
+/** Parses the message id or name in a URL, and checks that an id belongs to the URL's topic. */
 async function nameIn (
   context: RouteContext,
-  { topic, id }: { readonly topic: string, readonly id: string },
-  { partitionBy }: { readonly partitionBy?: string | undefined } = {}
-): Promise<MessageName | NamedDelay> {
+  { topic, id }: { readonly topic: string, readonly id: string }
+): Promise<string | NamedDelay> {
   const found = await userTopic(context, topic)
   if (id.startsWith('name:')) return { topic, delayName: id.slice('name:'.length) }
-  if (id.startsWith('own:')) return { topic, ownId: id.slice('own:'.length), partitionBy }
   const place = parseMessageId(id)
-  if (place === undefined) {
-    throw invalid('path.id: expected an id such as 4f1c22ab-0-17, name: and a name, or own: and an idempotency key')
-  }
+  if (place === undefined) throw invalid('path.id: expected an id such as 4f1c22ab-0-17, or name: and a name')
   if (!found.id.startsWith(place.topicPrefix)) {
     throw notFound(`message ${id} belongs to another topic, or to a deleted one`)
   }
   return id
 }
 
-const show = ({ due, foundIn, ...message }: DelayedMessage): schemas.DelayedMessage => ({
+const show = ({ id, ownId, due, foundIn, ...message }: DelayedMessage): schemas.DelayedMessage => ({
+  id,
+  delayName: ownId,
   ...message,
   ...foundIn && { foundIn: [...foundIn] },
   dueMs: due?.getTime() ?? null
@@ -153,7 +151,6 @@ async function withContents (
 function changed (message: DelayedMessage, wanted: DelayedMessage['state']): schemas.DelayedMessage {
   if (message.state === wanted) return show(message)
   if (message.state === 'unknown') {
-    if (message.foundIn !== undefined) throw notFound(`${missText(message)}; use name: in place of own: to change it`)
     if (message.id !== null) throw notFound('there is no such message, or it ended long ago')
     throw notFound(
       message.unsearched ? missText(message) : 'no message with that name waits where this request has looked'

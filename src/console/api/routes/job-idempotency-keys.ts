@@ -8,21 +8,23 @@ import { cancelJob, hasQueue } from '../survey/jobs.ts'
 import { explainDenial } from '../survey/rights.ts'
 
 export const idempotencyKeyRoutes = [
-  route(schemas.findByIdempotencyKey, async (context, { params: { tube, ownId } }) => {
+  route(schemas.findByIdempotencyKey, async (context, { params: { tube, idempotencyKey } }) => {
     await explainDenial(context, 'Describe', 'tube', tube)
-    return { id: await requireId(context, tube, ownId) }
+    return { id: await requireId(context, tube, idempotencyKey) }
   }),
 
-  route(schemas.cancelByIdempotencyKey, async (context, { params: { tube, ownId } }) => {
+  route(schemas.cancelByIdempotencyKey, async (context, { params: { tube, idempotencyKey } }) => {
     await explainDenial(context, 'Delete', 'tube', tube)
-    const id = await requireId(context, tube, ownId)
+    const id = await requireId(context, tube, idempotencyKey)
     await cancelJob(context, id)
     return { id }
   })
 ]
 
-async function requireId (context: RouteContext, tube: string, ownId: string): Promise<number> {
-  const id = await hasQueue(context) ? await context.jobs.findId(tube, ownId) : undefined
-  if (id === undefined) throw notFound(`tube ${shown(tube)} has no job with the idempotency key ${shown(ownId)}`)
+async function requireId (context: RouteContext, tube: string, idempotencyKey: string): Promise<number> {
+  const id = await hasQueue(context) ? await context.jobs.findId(tube, idempotencyKey) : undefined
+  if (id === undefined) {
+    throw notFound(`tube ${shown(tube)} has no job with the idempotency key ${shown(idempotencyKey)}`)
+  }
   return id
 }

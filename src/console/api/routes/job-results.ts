@@ -16,8 +16,8 @@ import { changeJob, hasQueue, unknownJob } from '../survey/jobs.ts'
 const childSchema = v.strictObject(schemas.flowJob)
 
 export const jobResultRoutes = [
-  route(schemas.putFlow, async ({ jobs }, { body: { onChildFailure, ownId, ...root } }) => {
-    return (await jobs.put(flowOf(root, onChildFailure, ownId))).at(-1)!
+  route(schemas.putFlow, async ({ jobs }, { body: { onChildFailure, idempotencyKey, ...root } }) => {
+    return (await jobs.put(flowOf(root, onChildFailure, idempotencyKey))).at(-1)!
   }),
 
   route(schemas.getStatus, async (context, { params: { id }, query }) => {
@@ -54,9 +54,9 @@ export const jobResultRoutes = [
 
 type FlowJob = v.InferOutput<typeof childSchema>
 
-export function flowOf (root: FlowJob, onChildFailure: 'fail' | 'run', ownId?: string): NewJob[] {
+export function flowOf (root: FlowJob, onChildFailure: 'fail' | 'run', idempotencyKey?: string): NewJob[] {
   const flow = flattenFlow(root, {
-    read: (node, path) => path === '' ? flowNode(root, ownId) : flowNode(checkChild(node, path)),
+    read: (node, path) => path === '' ? flowNode(root, idempotencyKey) : flowNode(checkChild(node, path)),
     errorOf: invalid
   })
   return flow.map(job => ({ ...job, onChildFailure }))

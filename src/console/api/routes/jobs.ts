@@ -84,7 +84,7 @@ export const jobRoutes = [
   }),
 
   route(schemas.putJob, async ({ jobs }, { params: { tube }, query, body }) => {
-    const { ownId: uniqueId, debounceId } = query
+    const { idempotencyKey: uniqueId, debounceId } = query
     return (await jobs.put([{ ...putOptionsOf(query), tube, body, uniqueId, debounceId }]))[0]!
   }),
 
@@ -210,7 +210,7 @@ function showJob (job: SeenJob, showing: Showing): schemas.Job {
     ...holdsKey && { holdsKey },
     lastError: job.lastError || null,
     stack: job.stack || null,
-    ownId: job.ownId || null,
+    idempotencyKey: job.ownId || null,
     debounceId: job.debounceId || null,
     parent: job.parent || null,
     outcome: job.outcome ?? null,

@@ -1,7 +1,12 @@
 /** The routes that produce, search, follow and export messages. */
 import type { RawMessage } from '../../../client/arguments.ts'
 import type { Isolation } from '../../../client/cluster/isolation.ts'
-import { conditionNames, conditionsProblem, partitionChoosers } from '../../../client/delayed/delay-conditions.ts'
+import {
+  conditionNames,
+  conditionsProblem,
+  type DelayConditions,
+  partitionChoosers
+} from '../../../client/delayed/delay-conditions.ts'
 import type { SentMessage } from '../../../client/producer/message-to-send.ts'
 import { systemClock } from '../../../base/clock.ts'
 import { keyWarning, type NewKey, notCompared } from '../../schemas/stored-keys.ts'
@@ -100,20 +105,19 @@ type Sending = Omit<schemas.NewMessage, 'key' | 'value' | 'headers' | 'schemaIdI
 
 /** Validates a message and returns a function that sends it, so that a batch can be validated before any send. */
 function prepare ({ client }: RouteContext, content: RawMessage, sending: Sending): () => Promise<schemas.Sent> {
-  const { partition, timestamp, delay: givenDelay, at, messageGroup, cancelDelayed, cancelDelayedIn, ...conditions } =
-    sending
-  const { delayName, ownId, hold, cancel, release } = conditions
+  const { partition, timestamp, delay: givenDelay, at, messageGroup, cancelDelayed, cancelDelayedIn, ...rest } = sending
+  const conditions: DelayConditions = rest
+  const { delayName, hold, cancel, release } = conditions
   const needsNoTime = (hold ?? cancel ?? release) !== undefined && at === undefined
   const delay = givenDelay ?? (needsNoTime ? 0 : undefined)
   const isDelayed = delay !== undefined || at !== undefined
   const chooser = partitionChoosers.find(name =>
     conditions[name] !== undefined && (!delayName || name === 'partitionBy')
   )
-  const choices = Object.entries({ partition, [chooser ?? 'ownId']: chooser, messageGroup })
+  const choices = Object.entries({ partition, ...chooser && { [chooser]: chooser }, messageGroup })
     .filter(([, value]) => value !== undefined)
   if (choices.length > 1) throw invalid(`${choices[0]![0]} and ${choices[1]![0]} both choose the partition; use one`)
   if (delay !== undefined && at !== undefined) throw invalid('delay and at exclude each other')
-  if (ownId !== undefined && !isDelayed) throw invalid('ownId needs delay or at; others need a deduplicating topic')
   const option = conditionNames.find(name => conditions[name] !== undefined && conditions[name] !== false)
   if (option !== undefined && !isDelayed) throw invalid(`${option} needs delay or at`)
   if (option !== undefined && messageGroup !== undefined) throw invalid(`${option} and messageGroup exclude each other`)

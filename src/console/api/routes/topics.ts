@@ -173,7 +173,6 @@ async function describe (
       replicas: partitions[0]?.replicas.length ?? 0,
       leaderless: partitions.filter(({ leader }) => leader < 0).length,
       underReplicated: partitions.filter(({ replicas, inSync }) => inSync.length < replicas.length).length,
-      messages: offsets,
       offsets,
       ...stored && {
         stored: sumOfCounts(partitions.map(({ index }) => stored(name, index))),

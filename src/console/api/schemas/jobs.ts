@@ -44,7 +44,9 @@ export const onChildFailure = doc(
   v.picklist(['fail', 'run']),
   'With `fail`, a buried child holds its ancestors back until it is kicked. With `run`, its parent runs anyway.'
 )
-const ownId = v.optional(doc(boundedBytes(255), 'No job is added while the tube has one with this idempotency key.'))
+const idempotencyKey = v.optional(
+  doc(boundedBytes(255), 'No job is added while the tube has one with this idempotency key.')
+)
 
 type OptionSchemas = {
   [F in JobField as F['name']]: v.OptionalSchema<v.GenericSchema<string | FieldValue<F>, FieldValue<F>>, undefined>
@@ -67,7 +69,7 @@ export const putOptions = {
 }
 const debounceId = doc(
   boundedBytes(jobBounds.debounceIdBytesMax),
-  "The job replaces the tube's delayed or ready job with this id. It cannot be combined with `ownId`."
+  "The job replaces the tube's delayed or ready job with this id. It cannot be combined with `idempotencyKey`."
 )
 const put = v.object({ id: v.number(), isNew: v.boolean() })
 const token = doc(whole(1), 'The token of the reservation.')
@@ -170,7 +172,7 @@ export const job = v.object(
     kicks: v.number(),
     keepMs: v.number(),
     keepFailedMs: doc(v.number(), 'How long the job may stay buried before it is cancelled; 0 for ever.'),
-    ownId: doc(v.nullable(v.string()), 'The idempotency key.'),
+    idempotencyKey: doc(v.nullable(v.string()), 'The idempotency key.'),
     debounceId: v.nullable(v.string()),
     wasDebounced: doc(v.boolean(), 'Whether the job is buried and had a debounce id, so that it may be outdated.'),
     stack: doc(v.nullable(v.string()), 'The stack trace of `lastError`. Null in lists of jobs.'),
@@ -251,11 +253,11 @@ export const searchJobs = endpoint({
   response: page(job, {})
 })
 
-const ofIdempotencyKey = { ...ofTube, ownId: boundedBytes(255) }
+const ofIdempotencyKey = { ...ofTube, idempotencyKey: boundedBytes(255) }
 
 export const findByIdempotencyKey = endpoint({
   method: 'GET',
-  path: '/tubes/:tube/own-ids/:ownId',
+  path: '/tubes/:tube/idempotency-keys/:idempotencyKey',
   summary: 'Find the id of the job that has an idempotency key',
   right: 'Describe on the tube',
   params: ofIdempotencyKey,
@@ -264,7 +266,7 @@ export const findByIdempotencyKey = endpoint({
 
 export const cancelByIdempotencyKey = endpoint({
   method: 'POST',
-  path: '/tubes/:tube/own-ids/:ownId/cancel',
+  path: '/tubes/:tube/idempotency-keys/:idempotencyKey/cancel',
   summary: 'Cancel the job that has an idempotency key',
   right: 'Delete on the tube',
   params: ofIdempotencyKey,
@@ -277,7 +279,7 @@ export const putJob = endpoint({
   summary: 'Put the body as a job',
   right: 'Write on the tube',
   params: ofTube,
-  query: { ...putOptions, ownId, debounceId: v.optional(debounceId) },
+  query: { ...putOptions, idempotencyKey, debounceId: v.optional(debounceId) },
   body: 'bytes',
   response: put
 })
@@ -289,7 +291,7 @@ export const flowJob = {
   children: v.optional(
     doc(
       v.array(v.unknown()),
-      'The jobs that must end first, with the same fields except `ownId` and `onChildFailure`.'
+      'The jobs that must end first, with the same fields except `idempotencyKey` and `onChildFailure`.'
     ),
     []
   )
@@ -302,7 +304,7 @@ export const putFlow = endpoint({
   description: 'Either all jobs are stored or none. The response has the id of the root, whose `keepFailed` is ' +
     'the default for all jobs.',
   right: 'Write on every tube',
-  body: v.strictObject({ ...flowJob, ownId, onChildFailure: v.optional(onChildFailure, 'fail') }),
+  body: v.strictObject({ ...flowJob, idempotencyKey, onChildFailure: v.optional(onChildFailure, 'fail') }),
   response: put
 })
 

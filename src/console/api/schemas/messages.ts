@@ -36,18 +36,19 @@ const sending = {
   delay: v.optional(messageDelay),
   at: v.optional(moment),
   delayName: v.optional(doc(boundedBytes(255), 'A name by which to find a message with `delay` or `at`.')),
-  ownId: v.optional(doc(boundedBytes(255), 'An idempotency key: such a name that also chooses the partition.')),
   replace: v.optional(doc(v.boolean(), 'Cancels the pending message with the same name, instead of failing.')),
   hold: v.optional(
     doc(messageDelay, 'Holds the message until its release, at most this long. `delay` counts from then.')
   ),
   cancelDelayed: v.optional(doc(boundedBytes(255), 'The name of a delayed message to cancel now, in any partition.')),
   cancelDelayedIn: v.optional(doc(text(1), 'The topic of that message, if it is another.')),
-  cancel: v.optional(doc(boundedBytes(255), 'The `ownId` of a message to cancel when this one is delivered.')),
-  release: v.optional(doc(boundedBytes(255), 'The `ownId` of a held message to release when this one is delivered.')),
+  cancel: v.optional(
+    doc(boundedBytes(255), 'The name of a message in the same partition to cancel when this one is delivered.')
+  ),
+  release: v.optional(doc(boundedBytes(255), 'Like `cancel`, but releases a held message.')),
   priority: v.optional(doc(int32(), 'Among due messages, the smallest goes first. The default is 1024.')),
   partitionBy: v.optional(
-    doc(boundedBytes(255), 'Chooses the partition in place of `ownId`; the same for a whole chain.')
+    doc(boundedBytes(255), 'Chooses the partition in place of the key or name; the same for a whole chain.')
   ),
   messageGroup: v.optional(doc(text(1), 'Messages of one group stay in order.'))
 }
@@ -218,12 +219,7 @@ export const exportMessages = endpoint({
     ...ranging,
     format: v.optional(v.picklist(['ndjson', 'csv']), 'ndjson'),
     limit: v.optional(whole(1)),
-    undecoded: v.optional(
-      doc(
-        v.picklist(['fail', 'skip']),
-        'What to do if a filter cannot judge a message. The default is `fail` with a schema registry, else `skip`.'
-      )
-    )
+    undecoded: v.optional(doc(v.picklist(['fail', 'skip']), 'What to do if a filter cannot judge a message.'), 'fail')
   },
   response: ['application/x-ndjson', 'text/csv']
 })

@@ -1,7 +1,6 @@
 /** The endpoints for messages that consumers cannot read yet, because they are delayed or await a commit. */
 import * as v from 'valibot'
 import {
-  boundedBytes,
   doc,
   flag,
   incomplete,
@@ -25,17 +24,12 @@ const messageId = v.pipe(
 )
 const ofDelayed = {
   ...ofTopic,
-  id: doc(text(1), 'The id of the message, `name:` and its name, or `own:` and its idempotency key.')
-}
-const byIdempotencyKey = {
-  partitionBy: v.optional(
-    doc(boundedBytes(255), 'The text that chose the partition, if it was not the idempotency key.')
-  )
+  id: doc(text(1), 'The id of the message, or `name:` and its name.')
 }
 
 const pending = {
   id: v.nullable(v.string()),
-  ownId: v.nullable(v.string()),
+  delayName: v.nullable(v.string()),
   topic: v.nullable(v.string()),
   partition: known,
   state: doc(
@@ -48,8 +42,8 @@ const pending = {
   deliveredOffset: known,
   priority: v.optional(v.number()),
   afterReleaseMs: v.optional(doc(v.number(), 'The delay of a held message, which counts from its release.')),
-  cancels: v.optional(doc(v.string(), 'The idempotency key of the message that its delivery cancels.')),
-  releases: v.optional(doc(v.string(), 'The idempotency key of the message that its delivery releases.')),
+  cancels: v.optional(doc(v.string(), 'The name of the message that its delivery cancels.')),
+  releases: v.optional(doc(v.string(), 'The name of the message that its delivery releases.')),
   awaitsTransaction: v.optional(
     doc(v.boolean(), 'A cancel, release or replacement names it, and waits for an open transaction.')
   ),
@@ -103,11 +97,10 @@ export const getDelayed = endpoint({
   path: '/topics/:topic/delayed/:id',
   summary: 'Show the state, content and history of a delayed or half message',
   description:
-    'In every route of a delayed message, `{id}` may also be `name:NAME`, which finds the message in any partition. ' +
-    'With `own:KEY`, only this route searches beyond the partition of that idempotency key.',
+    'In every route of a delayed message, `{id}` may also be `name:NAME`, which finds the message in any partition.',
   right: 'Read on the topic',
   params: ofDelayed,
-  query: { ...byIdempotencyKey, ...showing },
+  query: showing,
   response: v.object({
     ...pending,
     key: v.optional(content.key),
@@ -124,7 +117,6 @@ export const cancelDelayed = endpoint({
   summary: 'Cancel a delayed message',
   right: 'Write on the topic',
   params: ofDelayed,
-  query: byIdempotencyKey,
   response: delayedMessage
 })
 
@@ -134,7 +126,6 @@ export const releaseDelayed = endpoint({
   summary: 'Release a held message',
   right: 'Write on the topic',
   params: ofDelayed,
-  query: byIdempotencyKey,
   response: delayedMessage
 })
 
@@ -144,7 +135,6 @@ export const rescheduleDelayed = endpoint({
   summary: 'Give a delayed message another due time',
   right: 'Write on the topic',
   params: ofDelayed,
-  query: byIdempotencyKey,
   body: v.union(
     [v.strictObject({ at: moment }), v.strictObject({ delay: messageDelay })],
     'expected {"at": "2026-12-31T18:00:00Z"} or {"delay": "30m"}'

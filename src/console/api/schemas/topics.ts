@@ -55,7 +55,6 @@ const topic = {
   replicas: v.number(),
   leaderless: v.number(),
   underReplicated: v.number(),
-  messages: doc(known, 'An earlier name of `offsets`.'),
   offsets: doc(
     known,
     'The number of offsets between the start and the end. It includes markers and gaps, so ' +

@@ -155,7 +155,7 @@ async function* tailEvents (
 type ExportQuery = SearchQuery & Showing & {
   readonly format: 'ndjson' | 'csv'
   readonly limit?: number | undefined
-  readonly undecoded?: 'fail' | 'skip' | undefined
+  readonly undecoded: 'fail' | 'skip'
 }
 
 export async function download (context: RouteContext, topic: string, query: ExportQuery): Promise<Response> {
@@ -163,8 +163,7 @@ export async function download (context: RouteContext, topic: string, query: Exp
   const contents = new Contents(context, topic, query, exportWaitMs)
   const search = await Search.open(context, topic, query, contents)
   const hasRegistry = context.registry !== undefined && contents.decodes
-  // Exports of earlier versions, which had no registry, succeeded without the messages that they could not decode.
-  const skips = query.undecoded === undefined ? !hasRegistry : query.undecoded === 'skip'
+  const skips = query.undecoded === 'skip'
   const nextPage = async (left: number, waitMs?: number) => {
     const output = new Output()
     const write = async (found: Found): Promise<boolean> => {

@@ -105,7 +105,7 @@ export function DelayedMessages ({ topic }: { topic: string }): VNode {
                     <code>{id}</code>
                   </a>
               },
-              { title: 'Name', isMinor: true, value: message => message.ownId ?? '' },
+              { title: 'Name', isMinor: true, value: message => message.delayName ?? '' },
               { title: 'Key', isMinor: true, cell: ({ key }) => key !== undefined && <Excerpt bytes={key} /> },
               { title: 'Value', isMinor: true, cell: ({ value }) => value !== undefined && <Excerpt bytes={value} /> },
               {
@@ -137,7 +137,7 @@ export function DelayedMessages ({ topic }: { topic: string }): VNode {
 
 function DelayedDrawer ({ topic, id }: { topic: string, id: string }): VNode {
   // A name finds a message only while it waits, so the drawer follows the message by its id.
-  const [found, setFound] = useState(/^([0-9a-f]{8}-\d+-\d+$|own:|name:)/.test(id) ? id : `name:${id}`)
+  const [found, setFound] = useState(/^([0-9a-f]{8}-\d+-\d+$|name:)/.test(id) ? id : `name:${id}`)
   const path = { topic, id: found }
   const details = usePolled(api('GET /topics/:topic/delayed/:id', { ...path, query: { truncate: shownMax } }))
   const foundId = details.data?.id
@@ -145,7 +145,7 @@ function DelayedDrawer ({ topic, id }: { topic: string, id: string }): VNode {
   const footer = details.data && isPending(details.data) && <Actions topic={topic} message={details.data} />
   return <Drawer title={`Delayed message ${id}`} parameter='id' footer={footer}>
     <Loaded from={details}>
-      {({ state, partition, dueMs, ownId, deliveredOffset, afterReleaseMs, history, ...message }) =>
+      {({ state, partition, dueMs, delayName, deliveredOffset, afterReleaseMs, history, ...message }) =>
         <>
           <Facts
             facts={{
@@ -155,7 +155,7 @@ function DelayedDrawer ({ topic, id }: { topic: string, id: string }): VNode {
               'Delay after release': afterReleaseMs !== undefined && duration(afterReleaseMs),
               Priority: message.priority !== undefined && count(message.priority),
               Size: bytes(message.bytes),
-              Name: ownId,
+              Name: delayName,
               Cancels: message.cancels,
               Releases: message.releases,
               'Delivered at': deliveredOffset !== null &&
@@ -204,7 +204,7 @@ function Actions ({ topic, message }: { topic: string, message: DelayedMessage }
         Id: id,
         Topic: topic,
         [dueLabel(message.state)]: dateTime(message.dueMs),
-        Name: message.ownId
+        Name: message.delayName
       }} />
     <PendingExcerpt topic={topic} id={id} />
   </>

@@ -14,11 +14,11 @@ export function PutJob ({ tube }: { tube?: string }): VNode {
     title='Put a job'
     submit='Put'
     needs={tube === undefined ? undefined : onTube('Write', tube)}
-    call={({ tube, body = '', delay, ownId, debounceId, ...options }) =>
+    call={({ tube, body = '', delay, idempotencyKey, debounceId, ...options }) =>
       api('POST /tubes/:tube/jobs', {
         tube: tube!,
         body,
-        query: { ...jobOptionsIn(options), delay, ownId, debounceId }
+        query: { ...jobOptionsIn(options), delay, idempotencyKey, debounceId }
       })}
     done={({ id, isNew }) => isNew ? `Put job ${id}.` : `Job ${id} already has this idempotency key. Nothing was put.`}
     next={({ tube }) => link('jobs', tube!)}>
@@ -28,7 +28,11 @@ export function PutJob ({ tube }: { tube?: string }): VNode {
       <Input name='delay' label='Delay' placeholder='None' hint='Such as 30s or 2h.' />
     </JobOptions>
     <Row>
-      <Input name='ownId' label='Idempotency key' placeholder='None' hint='The first job with this key stays.' />
+      <Input
+        name='idempotencyKey'
+        label='Idempotency key'
+        placeholder='None'
+        hint='The first job with this key stays.' />
       <Input name='debounceId' label='Debounce id' placeholder='None' hint='Replaces the waiting job with this id.' />
     </Row>
   </Action>
@@ -122,10 +126,15 @@ export function FindJob ({ tube, hrefOf }: { tube: string, hrefOf: (id: number) 
     title={`Find a job of ${tube}`}
     submit='Find'
     needs={onTube('Read', tube)}
-    call={({ ownId }) => api('GET /tubes/:tube/own-ids/:ownId', { tube, ownId: ownId! })}
+    call={({ idempotencyKey }) =>
+      api('GET /tubes/:tube/idempotency-keys/:idempotencyKey', { tube, idempotencyKey: idempotencyKey! })}
     done={({ id }) => `Found job ${id}.`}
     next={(_values, { id }) => hrefOf(id)}>
-    <Input name='ownId' label='Idempotency key' required hint='The idempotency key that the job was put with.' />
+    <Input
+      name='idempotencyKey'
+      label='Idempotency key'
+      required
+      hint='The idempotency key that the job was put with.' />
   </Action>
 }
 

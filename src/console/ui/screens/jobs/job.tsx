@@ -90,7 +90,7 @@ function Details ({ job }: { job: Job }): VNode {
         State: <JobState job={job} />,
         Tube: <a href={link('jobs', job.tube)}>{job.tube}</a>,
         ...runFacts(job),
-        'Idempotency key': job.ownId !== job.runKey && job.ownId,
+        'Idempotency key': job.idempotencyKey !== job.runKey && job.idempotencyKey,
         'Fairness key': job.key,
         'Holds its key': job.holdsKey === true && 'Until it is due, promoted or cancelled',
         'Debounce id': job.debounceId,

@@ -108,7 +108,7 @@ function useViewCall (call: Call): void {
   }, [urlOf(call)])
 }
 
-function Found ({ topic: { name, messages: stored }, submits }: { topic: TopicDetails, submits: number }): VNode {
+function Found ({ topic: { name, offsets: stored }, submits }: { topic: TopicDetails, submits: number }): VNode {
   const range = rangeOf(useAddress().query)
   const call = api('GET /topics/:topic/messages', {
     topic: name,

@@ -19,7 +19,7 @@ export function Produce ({ topic }: { topic: string }): VNode {
     title={`Produce a message to ${topic}`}
     submit='Produce'
     needs={right}
-    call={({ headers, partition, delay, messageGroup, ownId, hold, priority, idIn, ...content }) =>
+    call={({ headers, partition, delay, messageGroup, delayName, hold, priority, idIn, ...content }) =>
       api('POST /topics/:topic/messages/batch', {
         topic,
         body: {
@@ -30,7 +30,7 @@ export function Produce ({ topic }: { topic: string }): VNode {
             partition: numberOf(partition),
             delay,
             messageGroup,
-            ownId,
+            delayName,
             hold,
             priority: numberOf(priority)
           }]
@@ -80,7 +80,7 @@ export function Produce ({ topic }: { topic: string }): VNode {
         <details>
           <summary>More options for a delayed message</summary>
           <Row>
-            <Input name='ownId' label='Idempotency key' placeholder='None' hint='Names it for a release or cancel.' />
+            <Input name='delayName' label='Name' placeholder='None' hint='Names it for a release or cancel.' />
             <Input name='hold' label='Hold for' placeholder='Such as 1h' hint='It expires unless it is released.' />
             <Input
               name='priority'
