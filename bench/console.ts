@@ -39,7 +39,7 @@ async function list (stack: AsyncDisposableStack): Promise<Line[]> {
   const [topics, partitions, atOnce] = [sized(1000, 20), 10, 20]
   // On disk each partition keeps two files open, which exceeds a common limit of 20,000. The list reads no files.
   const broker = await startBroker(stack, '--data-dir', 'memory')
-  const admin = stack.use(new RingMQ({ brokers: `127.0.0.1:${broker.port}`, timeoutMs: '2m' })).admin()
+  const admin = stack.use(new RingMQ({ brokers: `127.0.0.1:${broker.port}`, timeout: '2m' })).admin()
   const startedMs = performance.now()
   await Promise.all(Array.from({ length: atOnce }, async (_, first) => {
     for (let at = first; at < topics; at += atOnce) await admin.createTopic({ name: `topic-${at}`, partitions })

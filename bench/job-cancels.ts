@@ -25,9 +25,9 @@ for (const [name, start] of Object.entries(starters)) {
   new Task(worker, {
     topic: 'a',
     concurrency,
-    handler: async (_, { job, signal }) => {
-      signals.set(job.id, signal)
-      await once(signal, 'abort')
+    handler: async (_, { job, cutoff }) => {
+      signals.set(job.id, cutoff)
+      await once(cutoff, 'abort')
     }
   }).start()
   for (const id of await web.putBatch(Array(1000).fill({ topic: 'b', body: '' }))) worker.waitFor(id).catch(() => {})

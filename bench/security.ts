@@ -103,7 +103,7 @@ const starters: Record<string, () => Promise<Subject>> = {
 
 /** Creates the user and the ACLs. @throws unless the server then confines the user to its prefix */
 async function admitUser ({ name, port }: Subject): Promise<void> {
-  await using ringmq = new RingMQ({ brokers: `127.0.0.1:${port}`, timeoutMs: '2m', ...folder.login() })
+  await using ringmq = new RingMQ({ brokers: `127.0.0.1:${port}`, timeout: '2m', ...folder.login() })
   await ringmq.admin().createAcls(acls)
   await ringmq.admin().setUser(login.user, { password: login.password })
   await until(async () => await answersKafka(port, login).catch(() => false))

@@ -108,7 +108,7 @@ export async function measureFailingKey ({ smoke }: BenchOptions, counts: Counts
     flags: ['--threads', '1', '--log-flush', 'os', '--log-internal-flush', 'os']
   })
   const raw = new ClusterClient({ addresses: cluster.addresses, answerMs: 60_000 })
-  const client = new RingMQ({ brokers: cluster.addresses, timeoutMs: 120_000 })
+  const client = new RingMQ({ brokers: cluster.addresses, timeout: 120_000 })
   for (const name of topics) await client.admin().createTopic({ name, partitions: 1, replicas: 3 })
   const failing = new Side(client, 'failing', await newGroup(client, true, 0))
   const control = new Side(client, 'control', await newGroup(client, true, 0))

@@ -64,7 +64,7 @@ t.test('a broker with three threads', async t => {
     t.same(await cutter.source.withCut([], namesOf), ['scratch'])
     t.same(cutter.repeats, [])
 
-    await using sdk = new RingMQ({ brokers: broker.address, timeoutMs: 60_000 })
+    await using sdk = new RingMQ({ brokers: broker.address, timeout: 60_000 })
     cutter.before = step => step === 'confirm' && sdk.admin().addPartitions('scratch', cutter.repeats.length + 2)
     await t.rejects(cutter.source.withCut([], namesOf), { message: /^the cut failed 5 times: scratch\/5: created/ })
   })

@@ -11,7 +11,7 @@ import { cutterOf, valuesOf } from './cut-kit.ts'
 t.test('a broker stops during a backup', async t => {
   const brokers = await Brokers.three(t, { threads: 2 })
   const all = [...brokers.running.values()]
-  await using client = new RingMQ({ brokers: all.map(({ address }) => address), timeoutMs: '1m' })
+  await using client = new RingMQ({ brokers: all.map(({ address }) => address), timeout: '1m' })
   await client.admin().createTopic({ name: 'orders', partitions: 3, replicas: 3 })
   await client.admin().createTopic({ name: 'single', partitions: 3, replicas: 1 })
   const producer = client.producer()

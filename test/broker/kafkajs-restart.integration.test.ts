@@ -11,7 +11,7 @@ t.test('the consumer stays the same member, so its group does not wait for a ses
   const options = { dataDir: await temporaryFolder(t), port: await freePort(), loggingLevel: 'fatal' } as const
   const start = async () => await startBroker({ ...options, threads: 1 }, { runsHere: true })
   let broker = await start()
-  const sdk = new RingMQ({ brokers: broker.address, timeoutMs: '1m' })
+  const sdk = new RingMQ({ brokers: broker.address, timeout: '1m' })
   await sdk.admin().ensureTopic({ name: 'orders' })
   const send = async (value: string) => await sdk.producer().send({ topic: 'orders', value })
   const retry = { retries: 100, maxRetryTime: 300 }

@@ -42,7 +42,7 @@ t.test('a standalone broker with security off', async t => {
   })
   await using stack = new AsyncDisposableStack()
   stack.defer(async () => await broker.stop())
-  const admin = stack.use(new RingMQ({ brokers: `127.0.0.1:${broker.port}`, timeoutMs: '1m' })).admin()
+  const admin = stack.use(new RingMQ({ brokers: `127.0.0.1:${broker.port}`, timeout: '1m' })).admin()
   /** Returns the matching modules of the main thread and both reactors. */
   const loaded = async (pattern: RegExp): Promise<string[][]> => {
     const sinceMs = Date.now()

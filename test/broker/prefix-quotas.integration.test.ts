@@ -110,7 +110,7 @@ t.test('a flood of producers or transactional ids stops at its quota, and the ea
   for (const name of ['shop-a', 'bank']) await sdk.admin().createTopic({ name, partitions: 1 })
   await cli(t, broker, 'quota set --name shop-* --max-producers 1 --max-transactional-ids 1')
   await sdk.producer().send({ topic: 'shop-a', value: 'x' })
-  await using second = new RingMQ({ brokers: broker.address, timeoutMs: 3000 })
+  await using second = new RingMQ({ brokers: broker.address, timeout: 3000 })
   await t.rejects(second.producer().send({ topic: 'shop-a', value: 'x' }), {
     message: /the quota "shop-\*" limits idempotent producers of a partition to 1/
   })

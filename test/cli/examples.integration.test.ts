@@ -89,13 +89,13 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
     await run('group reset-offsets --group audit --topic events --to-latest --execute')
   }],
   [/^delay send /, async () => {
-    await run('delay cancel --topic orders --own-id order-17')
+    await run('delay cancel --topic orders --idempotency-key order-17')
   }],
   [/^delay release /, async () => {
-    await run('delay send --topic orders --message hello --own-id ship-17 --hold 1h --replace')
+    await run('delay send --topic orders --message hello --idempotency-key ship-17 --hold 1h --replace')
   }],
   [/^delay (query|cancel|reschedule|why) /, async () => {
-    await run('delay send --topic orders --message hello --after 1h --own-id order-17')
+    await run('delay send --topic orders --message hello --delay 1h --idempotency-key order-17')
   }],
   [
     /^half (commit|rollback) /,
@@ -129,7 +129,7 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
     return { 17: String(id), 3141592653589793: String(token) }
   }],
   [/^jobs .* --idempotency-key /, async () => {
-    await putJob('--own-id welcome-anna')
+    await putJob('--idempotency-key welcome-anna')
   }],
   [
     /^jobs (reserve|stats|peek|cancel|delete|bury|pause|resume) /,

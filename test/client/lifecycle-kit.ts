@@ -85,15 +85,15 @@ export const ways = {
       ...options,
       retry: { maxRetries: retries, initialDelay: 10, mode: 'wait' }
     })
-    return consuming(consumer, consumer.run(handle, { signal }))
+    return consuming(consumer, consumer.forEach(handle, { signal }))
   },
   share (client, { group, topics, retries, onError, sessionTimeout }, handle, signal) {
     const consumer = client.shareConsumer({
       group,
       topics: topics.map(String),
       orderBy: 'key',
-      maxRetries: retries,
-      retryDelay: 10,
+      retries,
+      backOff: 10,
       onError
     })
     const run = async (): Promise<void> => {

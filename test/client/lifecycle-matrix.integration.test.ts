@@ -154,7 +154,7 @@ t.test('waits', async t => {
     const { proxy } = await openProxiedBroker(t)
     const scene = sceneOf(t, 'retrying', proxy.address)
     const of = (timeoutMs: number): DeadLetters =>
-      scene.connect({ timeoutMs }).deadLetters({ group: 'g', topic: 'orders', retry: { maxRetries: 0 } })
+      scene.connect({ timeout: timeoutMs }).deadLetters({ group: 'g', topic: 'orders', retry: { maxRetries: 0 } })
     await of(600_000).handleFailedMessage({ topic: 'orders', partition: 0, offset: 0, value: 'a' }, new Error('no'))
     proxy.goSilent()
     await t.rejects(of(300).show('0-0'), { code: 'TIMEOUT' })
@@ -207,7 +207,7 @@ t.test('waits', async t => {
         Scene[],
         Scene[]
       ]
-      const options = { timeoutMs: 2000 }
+      const options = { timeout: 2000 }
       const running = await Promise.all(early.map(async scene => await scene.held(scene.connect(options), {}, false)))
       await Promise.all(late.map(async scene => await scene.fill()))
       proxy[outage]()
@@ -217,7 +217,7 @@ t.test('waits', async t => {
         scene.release()
       }
       await Promise.all(closing.map(async scene => {
-        const client = scene.connect({ timeoutMs: 600_000 })
+        const client = scene.connect({ timeout: 600_000 })
         const { ended } = scene.start(client)
         await sleep(100)
         await Promise.all([client.close(), ended])
@@ -337,9 +337,9 @@ t.test('tables', async t => {
       t.test(outage, async t => {
         const { proxy } = await openProxiedBroker(t)
         const scene = await tableScene(t, proxy.address)
-        const early = await loaded(scene.connect({ timeoutMs: 1000 }), scene.name)
+        const early = await loaded(scene.connect({ timeout: 1000 }), scene.name)
         proxy[outage]()
-        const late = watch(scene.connect({ timeoutMs: 1000 }), scene.name)
+        const late = watch(scene.connect({ timeout: 1000 }), scene.name)
         const ready = late.table.ready()
         await Promise.all([
           t.rejects(early.table.catchUp(), { name: 'ConnectionError' }),

@@ -38,7 +38,7 @@ function consume (client: RingMQ, way: WayName, topic: string, handle: (message:
 /** Returns the job's tube. */
 async function runJob (queue: JobQueue, handler: (signal: AbortSignal) => unknown): Promise<string> {
   const topic = `tube-${++names}`
-  const task = new Task<void>(queue, { topic, handler: (_, { signal }) => handler(signal), retries: 0, onError () {} })
+  const task = new Task<void>(queue, { topic, handler: (_, { cutoff }) => handler(cutoff), retries: 0, onError () {} })
   await task.put()
   task.start()
   return topic

@@ -86,12 +86,12 @@ t.test('a handler that the timeout of a stop interrupts is not printed as a fail
   const { promise: begun, resolve: begin } = Promise.withResolvers<void>()
   const task = new Task<void>(queue, {
     topic: 'a',
-    handler: async (_, { signal }) => await Promise.all([sleep(600_000, undefined, { signal }), begin()])
+    handler: async (_, { cutoff }) => await Promise.all([sleep(600_000, undefined, { signal: cutoff }), begin()])
   })
   task.start()
   const id = await task.put()
   await begun
-  await task.stop({ timeout: 0 })
+  await task.close({ timeout: 0 })
   t.same(printed.args(), [[`job ${id} of a was interrupted by the timeout of a stop, and will run again`]])
 })
 
@@ -102,7 +102,7 @@ for (const kind of ['consumer', 'retryingConsumer'] as const) {
     await client.producer().send(message)
     const warnings = warningsOf(t)
     const { promise: handled, resolve: handle } = Promise.withResolvers<void>()
-    const running = client[kind]({ ...group, onError: undefined }).run(() => handle(proxy.goAway()))
+    const running = client[kind]({ ...group, onError: undefined }).forEach(() => handle(proxy.goAway()))
     await handled
     await Promise.all([client.close({ timeout: 50 }), running])
     await until(() => warnings.length > 0)

@@ -80,7 +80,7 @@ t.test('consumers read from their racks, also after a follower has stopped or lo
 t.test('without a controller, each message of a new group waits its own time, and other groups continue', async t => {
   const { leader } = (await client.admin().getTopicInfo('numbers')).partitions[0]!
   const [patient, hasty] = [120_000, 4000].map(timeoutMs => {
-    const own = new RingMQ({ brokers: brokerOf(leader).address, timeoutMs })
+    const own = new RingMQ({ brokers: brokerOf(leader).address, timeout: timeoutMs })
     t.teardown(async () => await own.close())
     return (group: string) => own.orderedProducer().sendSingleOrderedMessage('numbers', group, null, 'x')
   })

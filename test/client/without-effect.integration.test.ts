@@ -134,7 +134,7 @@ t.test('flags and settings of commands', async t => {
     ['produce plain a --partitions 3', /--partitions is ignored by this command/],
     ['produce plain a --key k --key-hash crc32 --partition 0', /--key-hash is ignored with --partition/],
     ['produce later a --delay 1h --compression gzip', /--compression is ignored with --delay/],
-    ['produce later a --after 1h --timestamp 2026-01-01', /--timestamp is ignored with --delay/],
+    ['produce later a --delay 1h --timestamp 2026-01-01', /--timestamp is ignored with --delay/],
     ['cluster rebalance --wait-timeout 1m', /--wait-timeout is ignored without --wait/],
     ['cluster drain 1 --undo --wait', /--wait is ignored with --undo/],
     [`jobs kick --id ${delayed} --count 1`, /--count is ignored with --id/],

@@ -127,7 +127,7 @@ for (const worker of ['reserve', 'a handler that has timed out'] as const) {
         timeout: '1ms',
         retries: 0,
         onError: () => {},
-        handler: (_, { signal }) => once(signal, 'abort').then(() => signal.throwIfAborted())
+        handler: (_, { cutoff }) => once(cutoff, 'abort').then(() => cutoff.throwIfAborted())
       })
       await new Promise(resolve => task.on('failed', resolve).start())
     }
@@ -144,11 +144,11 @@ t.test('a task reports a reservation that has expired while its outcome waited f
   const task: Task<number> = new Task(queue, {
     topic: 'a',
     onError: error => errors.push(error),
-    handler: (_, { signal }) => {
+    handler: (_, { cutoff }) => {
       storage.extend = () => Promise.reject(new RingMQError('UNAVAILABLE', 'an outage', { canRetry: true }))
-      storage.gate = once(signal, 'abort').then(() => {})
+      storage.gate = once(cutoff, 'abort').then(() => {})
       queue.put('b', '')
-      stopping.resolve(task.stop())
+      stopping.resolve(task.close())
     }
   })
   const stopping = Promise.withResolvers<void>()

@@ -14,7 +14,7 @@ const never = new AbortController().signal
 /** The timeout is beyond that of the test, so no call here ends by it. */
 async function start (t: Test): Promise<{ storage: BrokerStorage, proxy: OutageProxy }> {
   const { proxy } = await openProxiedBroker(t)
-  const storage = new BrokerStorage({ brokers: proxy.address, timeoutMs: 3_600_000 })
+  const storage = new BrokerStorage({ brokers: proxy.address, timeout: 3_600_000 })
   t.teardown(async () => await storage.close())
   await storage.open()
   return { storage, proxy }
@@ -68,7 +68,7 @@ t.test('a reserve whose timeout ends in an outage does not report an empty queue
 t.test('a port that stays silent at the start is suspected to be the wrong one', async t => {
   const { proxy } = await openProxiedBroker(t)
   proxy.goSilent()
-  await t.rejects(new BrokerStorage({ brokers: proxy.address, timeoutMs: 200 }).open(), { message: /the Kafka port/ })
+  await t.rejects(new BrokerStorage({ brokers: proxy.address, timeout: 200 }).open(), { message: /the Kafka port/ })
 })
 
 t.test('close() finishes the calls before it, and fails waiting claims and later calls', async t => {

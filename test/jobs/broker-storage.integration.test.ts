@@ -69,7 +69,7 @@ t.test("brokers keep the error of a task's handler, also through a kick", async 
   t.equal((await find())?.lastError, '')
   task.start()
   await until(async () => (await find())?.state === 'buried')
-  await task.stop()
+  await task.close()
   await queue!.kick(id)
   t.has(await find(), { state: 'ready', lastError: 'Error: cannot read the image; caused by HEIC' })
 })
@@ -109,7 +109,7 @@ t.test('what brokers do not take is refused', async t => {
   t.throws(() => new BrokerStorage({ brokers: 'a b' }), { code: 'INVALID_ARGUMENT', message: /^brokers/ })
   const [{ host, port }] = await closedAddresses(1) as [HostPort]
   await t.rejects(
-    new JobQueue({ storage: new BrokerStorage({ brokers: `${host}:${port}`, timeoutMs: 100 }) }).start(),
+    new JobQueue({ storage: new BrokerStorage({ brokers: `${host}:${port}`, timeout: 100 }) }).start(),
     { code: 'UNAVAILABLE', canRetry: true, message: /ECONNREFUSED/ }
   )
 })

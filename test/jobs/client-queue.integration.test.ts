@@ -62,9 +62,9 @@ t.test('the queue of a client', async t => {
     const task = new Task<void>(client.jobs(), {
       topic: 'c',
       onError: () => {},
-      handler: async (_, { signal }) => {
+      handler: async (_, { cutoff }) => {
         closed.resolve(client.close())
-        await once(signal, 'abort')
+        await once(cutoff, 'abort')
       }
     })
     const id = await task.put()
@@ -88,7 +88,7 @@ t.test('the queue of a client', async t => {
 })
 
 t.test('if the broker is down from the start, a wait goes on until the client closes', async t => {
-  const client = new RingMQ({ brokers: `127.0.0.1:${await freePort()}`, timeoutMs: 100 })
+  const client = new RingMQ({ brokers: `127.0.0.1:${await freePort()}`, timeout: 100 })
   const waiting = t.rejects(client.jobs().waitFor(1), { code: 'CLOSED' })
   await t.rejects(client.jobs().put('a', ''), { code: 'UNAVAILABLE' })
   await t.rejects(client.jobs().waitFor(1, { timeout: 1 }), { code: 'UNAVAILABLE' }, 'no job seems to be pending')

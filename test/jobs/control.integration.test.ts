@@ -1,7 +1,7 @@
 /** A web process controls the jobs that a worker runs, in each storage. */
 import { once } from 'node:events'
 import t from 'tap'
-import { JobQueue, Task, type TaskRun } from '../../src/jobs/index.ts'
+import { JobQueue, Task, type JobContext } from '../../src/jobs/index.ts'
 import { until } from '../support/until.ts'
 import { storageKinds } from './matrix-places.ts'
 
@@ -14,9 +14,9 @@ await t.test('control of jobs', async t => {
       await using web = name === 'memory' ? worker : await new JobQueue({ storage: place.storage(60_000) }).start()
       const errors: unknown[] = []
       const onError = (error: unknown): number => errors.push(error)
-      const runs: TaskRun[] = []
+      const runs: JobContext[] = []
       let parents = 0
-      const endless = async (_: void, run: TaskRun): Promise<string> => {
+      const endless = async (_: void, run: JobContext): Promise<string> => {
         runs.push(run)
         await once(run.signal, 'abort')
         return 'too late'
@@ -26,17 +26,17 @@ await t.test('control of jobs', async t => {
       const task = new Task<void, string>(web, { topic: 'endless' })
       // No touch falls due, so only the polls can tell a handler.
       const ttr = '1h'
-      const running = async (count: number): Promise<TaskRun[]> => {
+      const running = async (count: number): Promise<JobContext[]> => {
         await until(() => runs.length === count, 'the handlers run')
         return runs.splice(0)
       }
-      const isCancelled = ({ signal }: TaskRun): boolean => signal.reason?.code === 'CANCELLED'
+      const isCancelled = ({ signal }: JobContext): boolean => signal.reason?.code === 'CANCELLED'
 
-      await task.put(undefined, { ttr, uniqueId: 'u' })
+      await task.put(undefined, { ttr, idempotencyKey: 'u' })
       const [plain] = await running(1)
-      t.equal(await task.cancel({ uniqueId: 'u' }), true)
+      t.equal(await task.cancel({ idempotencyKey: 'u' }), true)
       await until(() => isCancelled(plain!), 'a job without keep is cancelled')
-      await t.rejects(task.cancel({ uniqueId: 'u' }), { code: 'NOT_FOUND', message: /idempotency key "u"/ })
+      await t.rejects(task.cancel({ idempotencyKey: 'u' }), { code: 'NOT_FOUND', message: /idempotency key "u"/ })
       await t.rejects(task.cancel(plain!.job.id), { code: 'NOT_FOUND' })
       await t.rejects(plain!.children(), { code: 'NOT_RESERVED' }, 'it does not seem to have no children')
 

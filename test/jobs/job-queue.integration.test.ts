@@ -40,11 +40,14 @@ t.test('several jobs are reserved and deleted at once', async t => {
 
 t.test('a job with a unique id is put once', async t => {
   await using queue = await start()
-  t.equal(await queue.put('a', 'x', { uniqueId: 'order-17' }), 1)
-  t.strictSame(await queue.putBatch([{ topic: 'a', body: 'y', uniqueId: 'order-17' }, { topic: 'a', body: 'z' }]), [
-    1,
-    2
-  ])
+  t.equal(await queue.put('a', 'x', { idempotencyKey: 'order-17' }), 1)
+  t.strictSame(
+    await queue.putBatch([{ topic: 'a', body: 'y', idempotencyKey: 'order-17' }, { topic: 'a', body: 'z' }]),
+    [
+      1,
+      2
+    ]
+  )
   t.equal((await queue.stats('a')).ready, 2)
 })
 
@@ -259,7 +262,7 @@ t.test('wrong values are refused, with what is allowed', async t => {
   await rejected(() => queue.put('a', 'x', { delay: anything('5 years') }), /^delay/)
   await rejected(() => queue.put('a', 'x', anything({ dealy: 5 })), /did you mean delay\?/)
   await rejected(() => queue.putBatch([anything({ topic: 'a', boddy: 'x' })]), /did you mean body\?/)
-  await rejected(() => queue.put('a', 'x', { uniqueId: 'ä'.repeat(128) }), /^uniqueId: .*1 to 255 bytes/)
+  await rejected(() => queue.put('a', 'x', { idempotencyKey: 'ä'.repeat(128) }), /^idempotencyKey: .*1 to 255 bytes/)
   await rejected(() => queue.reserve([]), /^topics/)
   await rejected(() => queue.reserveBatch('a', 1001), /^count: 1001/)
   await rejected(() => queue.deleteBatch(anything([1])), /^job: 1/)

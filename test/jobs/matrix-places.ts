@@ -70,7 +70,7 @@ export async function storageKinds (t: Test, library = jobs): Promise<StorageKin
     name: 'broker',
     open: async t => {
       const { proxy: link } = await openProxiedBroker(t)
-      return { link, storage: timeoutMs => new BrokerStorage({ brokers: link.address, timeoutMs }) }
+      return { link, storage: timeoutMs => new BrokerStorage({ brokers: link.address, timeout: timeoutMs }) }
     }
   }]
 }

@@ -207,10 +207,10 @@ const rows: Record<string, Row> = {
       const begun = gate()
       const { task, id } = await cell.handle(async () => {
         await begun.promise
-        await task.stop()
+        await task.close()
         await cell.queue.stop()
       })
-      const stops = [cell.queue.stop({ timeout: longWaitMs }), task.stop(), task.stop()]
+      const stops = [cell.queue.stop({ timeout: longWaitMs }), task.close(), task.close()]
       begun.resolve()
       await Promise.all(stops)
       t.strictSame([cell.errors, await cell.find(id)], [[], undefined], 'also the stops inside the handler resolve')
@@ -232,10 +232,10 @@ const rows: Record<string, Row> = {
       t.strictSame(await cell.find(released.id), untouched)
     },
     task: async (t, cell) => {
-      const heeding = await cell.handle(async (_, { signal }) => await sleep(longWaitMs, undefined, { signal }))
+      const heeding = await cell.handle(async (_, { cutoff }) => await sleep(longWaitMs, undefined, { signal: cutoff }))
       const deaf = await cell.handle(hang)
       const last = await cell.handle(hang)
-      await deaf.task.stop({ timeout: 10 })
+      await deaf.task.close({ timeout: 10 })
       await cell.until(deaf.id, 'ready')
       await cell.queue.stop({ timeout: 10 })
       for (const { id } of [heeding, deaf, last]) {
@@ -256,9 +256,9 @@ const rows: Record<string, Row> = {
       t.match(await cell.queue.reserve('a'), { id, attempts: 1, crashes: 0 }, 'the next job goes to the next worker')
     },
     task: async (t, cell) => {
-      const { id, runs } = await cell.handle(async (_, { signal }) => {
-        await once(signal, 'abort')
-        throw signal.reason
+      const { id, runs } = await cell.handle(async (_, { cutoff }) => {
+        await once(cutoff, 'abort')
+        throw cutoff.reason
       }, { timeout: 10, retries: 1, backOff: 0 })
       await cell.until(id, 'buried')
       t.strictSame([runs, cell.errors], [[id, id], [`${id} TIMEOUT`, `${id} TIMEOUT`]], 'a timeout is a failure')
@@ -283,7 +283,7 @@ const rows: Record<string, Row> = {
     task: async (t, cell) => {
       const { task, id } = await cell.handle(hang, { concurrency: 2 })
       cell.link!.goSilent()
-      await Promise.all([cell.queue.stop({ timeout: 10 }), task.stop()])
+      await Promise.all([cell.queue.stop({ timeout: 10 }), task.close()])
       cell.link!.recover()
       t.strictSame([cell.errors, (await cell.find(id))?.state], [[`${id} CLOSED`], 'reserved'])
     }
@@ -300,7 +300,7 @@ const rows: Record<string, Row> = {
     },
     task: async (t, cell) => {
       const { id, runs } = await cell.handle(
-        async (_, { signal }) => await sleep(1.2 * renewedTtrMs, undefined, { signal }),
+        async (_, { cutoff }) => await sleep(1.2 * renewedTtrMs, undefined, { signal: cutoff }),
         { ttrMs: renewedTtrMs }
       )
       await cell.queue.stop({ timeout: longWaitMs })
@@ -326,8 +326,8 @@ const rows: Record<string, Row> = {
     task: async (t, cell) => {
       // Loading the storages' drivers blocks the event loop too. A job that stalled then would hold up all other tasks.
       await together()
-      const { id, runs } = await cell.handle(async (_, { job, signal }) => {
-        if (job.crashes === 0) await once(signal, 'abort').then(() => signal.throwIfAborted())
+      const { id, runs } = await cell.handle(async (_, { job, cutoff }) => {
+        if (job.crashes === 0) await once(cutoff, 'abort').then(() => cutoff.throwIfAborted())
       }, { ttrMs: shortTtrMs })
       await blockTogether()
       await cell.until(id, undefined)

@@ -29,6 +29,6 @@ export async function checkOutcomeOrder (t: Test, queue: JobQueue): Promise<void
     await task.put()
     const wasStored = await new Promise(resolve => task.on(event, () => resolve(stored.has(event))).start())
     t.ok(wasStored, `a task's job is ${event} after its handler's put`)
-    await task.stop()
+    await task.close()
   }
 }

@@ -325,7 +325,7 @@ t.test('invalid arguments are named, and nothing is stored', async t => {
     [withChildren(1001), /1001 children/],
     [withChildren(1000, withChildren(1000)), /more than 10000 jobs/],
     [withChildren(25, { ...job, body: Buffer.alloc(2 ** 20) }), /24 MiB/],
-    [withChildren(1, { ...job, uniqueId: 'x' } as FlowChild), /only the root/],
+    [withChildren(1, { ...job, idempotencyKey: 'x' } as FlowChild), /only the root/],
     [withChildren(1, { ...job, onChildFailure: 'run' } as FlowChild), /onChildFailure/],
     [withChildren(1, null as never), /a job of a flow/],
     [{ ...job, onChildFailure: 'ignore' as 'run' }, /'fail' or 'run'/]

@@ -9,7 +9,7 @@ import { override } from '../support/override.ts'
 t.test('a refusal names what the call adds, and can be retried', async t => {
   override<{ pausedTubesMax: number }>(t, jobBounds, { pausedTubesMax: 1 })
   const { address } = await openBroker(t, { threads: 1, httpConsole: 'auto' })
-  const sdk = new RingMQ({ brokers: address, timeoutMs: '1m' })
+  const sdk = new RingMQ({ brokers: address, timeout: '1m' })
   t.teardown(async () => await sdk.close())
   const queue = sdk.jobs()
   await queue.pause('first')

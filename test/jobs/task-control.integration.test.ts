@@ -8,8 +8,8 @@ import {
   PermanentError,
   RingMQError,
   Task,
-  type TaskContext,
-  type TaskRun
+  type JobContext,
+  type JobContext
 } from '../../src/jobs/index.ts'
 import { TurnBatch } from '../../src/jobs/queue/turn-batch.ts'
 import { until } from '../support/until.ts'
@@ -22,7 +22,7 @@ t.test('a cancelled handler keeps its slot while it cleans up, and its error is 
   await using queue = await new JobQueue().start()
   const cleaning = Promise.withResolvers<void>()
   const events: unknown[] = []
-  const handler = async (value: number, { signal }: TaskRun): Promise<void> => {
+  const handler = async (value: number, { signal }: JobContext): Promise<void> => {
     events.push(value)
     await cleaning.promise
     signal.throwIfAborted()
@@ -48,11 +48,11 @@ t.test('a cancellation just before the handler returns is no error', async t => 
   const storage = new MemoryStorage()
   await using queue = await new JobQueue({ storage }).start()
   const errors: unknown[] = []
-  const handler = (_: void, { job }: TaskRun): unknown => storage.cancel(job.id)
+  const handler = (_: void, { job }: JobContext): unknown => storage.cancel(job.id)
   const task = new Task(queue, { topic: 'a', handler, onError: error => errors.push(error) })
   task.start()
   t.strictSame(await task.waitFor(await task.put(undefined, { keep })), { state: 'cancelled' })
-  await task.stop()
+  await task.close()
   t.strictSame(errors, [])
 })
 
@@ -79,7 +79,7 @@ t.test('a handler learns of its cancellation after a poll has failed', async t =
     throw new RingMQError('STORAGE_FAILED', 'a fault that passes')
   }
   const { promise, resolve } = Promise.withResolvers()
-  new Task(queue, { topic: 'a', handler: (_, { signal }) => once(signal, 'abort').then(() => resolve(signal.reason)) })
+  new Task(queue, { topic: 'a', handler: (_, { cutoff }) => once(cutoff, 'abort').then(() => resolve(cutoff.reason)) })
     .start()
   t.match(await promise, { code: 'CANCELLED' })
 })
@@ -118,7 +118,7 @@ t.test('deleting by id cancels a job that is being buried, or is on its way to a
   await Promise.all([queue.bury((await queue.reserve('a'))!), queue.delete(buried)])
   t.strictSame(await queue.status(buried), { state: 'cancelled' })
   for (let steps = 0; steps < 12; steps++) {
-    await using task = new Task<void>(queue, { topic: 'a', handler: (_, { signal }) => once(signal, 'abort') })
+    await using task = new Task<void>(queue, { topic: 'a', handler: (_, { cutoff }) => once(cutoff, 'abort') })
     const id = await task.put(undefined, { keep })
     task.start()
     for (let left = steps; left > 0; left--) await undefined
@@ -132,9 +132,9 @@ t.test('while failed flows fill the budget, no parent takes a dropped result for
   await using queue = await new JobQueue({ storage: new MemoryStorage({ bytesMax: 400_000, clock }) }).start()
   const page = new Task(queue, { topic: 'page', retries: 0, onError, handler: (size: number) => 'x'.repeat(size) })
   const ways = {
-    results: async ({ results }: TaskContext) => (await results(page)).join('').length,
-    careless: async ({ children }: TaskRun) => (await children()).map(({ result }) => result).join('').length,
-    careful: async ({ children }: TaskRun) =>
+    results: async ({ results }: JobContext) => (await results(page)).join('').length,
+    careless: async ({ children }: JobContext) => (await children()).map(({ result }) => result).join('').length,
+    careful: async ({ children }: JobContext) =>
       (await children()).map(({ result, isResultDropped }) => isResultDropped ? 0 : result)[0]
   }
   const book = new Task(queue, { topic: 'book', onError, handler: (way: keyof typeof ways, run) => ways[way](run) })
@@ -158,8 +158,8 @@ t.test('with a uniqueId and keep, a retried handler does not put its job again',
   await using queue = await new JobQueue().start()
   let mails = 0
   const mail = new Task<void>(queue, { topic: 'mail', handler: () => mails++ })
-  const handler = async (_: void, { job }: TaskRun): Promise<boolean> => {
-    const { id, isNew } = await mail.add(undefined, { uniqueId: `thanks-${job.id}`, keep })
+  const handler = async (_: void, { job }: JobContext): Promise<boolean> => {
+    const { id, isNew } = await mail.add(undefined, { idempotencyKey: `thanks-${job.id}`, keep })
     await mail.waitFor(id)
     if (job.attempts === 1) throw new Error('a later step fails')
     return isNew
@@ -263,14 +263,14 @@ t.test('wrong arguments of the control calls name their cause', async t => {
   await using queue = await new JobQueue().start()
   const keyed = { topic: 'a', body: '', idempotencyKey: 'k' }
   const calls: Array<[() => Promise<unknown>, RegExp]> = [
-    [() => queue.put('a', '', { uniqueId: 'u', debounceId: 'd' }), /choose one/],
+    [() => queue.put('a', '', { idempotencyKey: 'u', debounceId: 'd' }), /choose one/],
     [() => queue.put('a', '', { debounceId: '' }), /debounceId/],
     [() => queue.put('a', '', { keepFailed: 0 }), /keepFailed/],
     [() => queue.putFlow({ topic: 'a', body: '', debounceId: 'd' } as never), /debounceId/],
     [() => queue.cancel('17' as never), /id: "17"/],
     [() => queue.cancel({ topic: 'a' } as never), /idempotencyKey/],
     [() => queue.put('a', '', { idempotencyKey: '' }), /^idempotencyKey/],
-    [() => queue.put('a', '', { idempotencyKey: 'k', uniqueId: 'u' }), /only one/],
+    [() => queue.put('a', '', { idempotencyKey: 'k', idempotencyKey: 'u' }), /only one/],
     [() => queue.put('a', '', { idempotencyKey: 'k', debounceId: 'd' }), /choose one/],
     [() => queue.putFlow({ topic: 'a', body: '', children: [keyed] }), /root/],
     [() => queue.setSchedule('s', keyed, { every: '1h' }), /no option idempotencyKey/],
@@ -287,7 +287,7 @@ t.test('a subclass may have its own topic, and results takes only tasks', async 
     protected readonly topic = 'own'
   }
   const child = new NamedTask(queue, { topic: 'a', handler: () => 7 })
-  const handler = async (_: void, { results }: TaskContext): Promise<number[]> => {
+  const handler = async (_: void, { results }: JobContext): Promise<number[]> => {
     await t.rejects(results('a' as never), { code: 'INVALID_ARGUMENT' })
     return await results(child)
   }
@@ -300,7 +300,7 @@ t.test('a subclass may have its own topic, and results takes only tasks', async 
 t.test('idempotencyKey and uniqueId name the same key', async t => {
   await using queue = await new JobQueue().start()
   const task = new Task(queue, { topic: 'a' })
-  const id = await task.put(1, { uniqueId: 'k' })
+  const id = await task.put(1, { idempotencyKey: 'k' })
   t.strictSame(await task.add(2, { idempotencyKey: 'k' }), { id, isNew: false })
   t.equal(await task.putFlow(3, { idempotencyKey: 'k', children: [task.child(4)] }), id)
   t.strictSame(await queue.putBatch([{ topic: 'a', body: '5', idempotencyKey: 'k' }]), [id])
@@ -311,7 +311,7 @@ t.test('idempotencyKey and uniqueId name the same key', async t => {
 t.test('close interrupts the work of a task, and of a queue, at its timeout', async t => {
   const queue = await new JobQueue().start()
   const running = Promise.withResolvers<void>()
-  const handler = async (_: void, { signal }: TaskRun): Promise<void> => {
+  const handler = async (_: void, { signal }: JobContext): Promise<void> => {
     running.resolve()
     await once(signal, 'abort')
   }

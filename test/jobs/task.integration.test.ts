@@ -9,7 +9,7 @@ import { JobQueue } from '../../src/jobs/job-queue.ts'
 import { MemoryStorage } from '../../src/jobs/memory/storage.ts'
 import { SQLiteStorage } from '../../src/jobs/sqlite/storage.ts'
 import { Task } from '../../src/jobs/tasks/task.ts'
-import type { TaskRun } from '../../src/jobs/tasks/task-options.ts'
+import type { JobContext } from '../../src/jobs/tasks/task-options.ts'
 import { blockEventLoop } from '../client/outage-kit.ts'
 import { until } from '../support/until.ts'
 import { VirtualClock } from './virtual-clock.ts'
@@ -110,19 +110,19 @@ t.test('a touch that fails is repeated while the job is reserved', async t => {
   const { promise: handled, resolve } = Promise.withResolvers<boolean>()
   const task = new Task<void>(queue, {
     topic: 'a',
-    handler: async (_, { signal }) => {
+    handler: async (_, { cutoff }) => {
       const other = new DatabaseSync(path)
       other.exec('BEGIN IMMEDIATE')
-      await until(() => touches.calls.length >= 3 || signal.aborted)
+      await until(() => touches.calls.length >= 3 || cutoff.aborted)
       other.close()
-      resolve(signal.aborted)
+      resolve(cutoff.aborted)
     },
     onError: error => errors.push(error)
   })
   await task.put(undefined, { ttr: '8s' })
   task.start()
   t.equal(await handled, false, 'three touches have come before the end of the TTR')
-  await task.stop()
+  await task.close()
   t.strictSame([errors, await queue.allStats()], [[], new Map()])
 })
 
@@ -148,9 +148,9 @@ t.test('a handler is told to end when its time is over', async t => {
   const errors: string[] = []
   const task = new Task<string>(queue, {
     topic: 'a',
-    handler: async (_, { signal }) => {
-      if (!signal.aborted) await once(signal, 'abort')
-      throw signal.reason
+    handler: async (_, { cutoff }) => {
+      if (!cutoff.aborted) await once(cutoff, 'abort')
+      throw cutoff.reason
     },
     retries: 0,
     timeout: 1,
@@ -167,9 +167,9 @@ t.test('a handler that returns at its timeout completes its job with a warning, 
   await using queue = await new JobQueue().start()
   const task = new Task<boolean>(queue, {
     topic: 'a',
-    handler: async (throws, { signal }) => {
-      await once(signal, 'abort')
-      if (throws) signal.throwIfAborted()
+    handler: async (throws, { cutoff }) => {
+      await once(cutoff, 'abort')
+      if (throws) cutoff.throwIfAborted()
     },
     retries: 0,
     timeout: '1ms',
@@ -190,7 +190,7 @@ t.test('handlers that return at the timeout of a stop have their jobs released',
     concurrency: 2,
     handler: async (watchesQueue, run) => {
       running++
-      await once(watchesQueue ? queue.cut : run.signal, 'abort')
+      await once(watchesQueue ? queue.abortSignal : run.cutoff, 'abort')
     },
     onError: () => {}
   })
@@ -241,7 +241,7 @@ t.test('a handler can finish its job by itself', async t => {
   task.start()
   await task.put('x')
   await until(async () => (await queue.stats('a')).buried === 1)
-  await task.stop()
+  await task.close()
   t.strictSame(errors, [])
 })
 
@@ -271,7 +271,7 @@ t.test('many handlers run at the same time, and a stop waits for them', async t 
   release()
   await stopping
   t.equal(running, 0)
-  await task.stop()
+  await task.close()
   t.strictSame(warnings, [])
 })
 
@@ -281,10 +281,10 @@ t.test('a stop that has waited long enough tells handlers to end, and their jobs
   const { promise: begun, resolve: begin } = Promise.withResolvers<void>()
   const task = new Task<string>(queue, {
     topic: 'a',
-    handler: async (_, { signal }) => {
+    handler: async (_, { cutoff }) => {
       begin()
-      await once(signal, 'abort')
-      throw signal.reason
+      await once(cutoff, 'abort')
+      throw cutoff.reason
     },
     onError: error => errors.push(codeOf(error))
   })
@@ -292,7 +292,7 @@ t.test('a stop that has waited long enough tells handlers to end, and their jobs
   await task.put('x')
   await begun
   await queue.stop({ timeout: 20 })
-  await task.stop()
+  await task.close()
   t.strictSame(errors, ['CLOSED'], 'with no second error, of the release')
 })
 
@@ -312,7 +312,7 @@ t.test('a stop does not wait for the TTR of a handler that does not heed its sig
   await task.put('x', { ttr: 5000 })
   await begun
   await queue.stop({ timeout: 1 })
-  await task.stop()
+  await task.close()
   t.strictSame(errors, ['CLOSED'], 'and not NOT_RESERVED')
 })
 
@@ -404,7 +404,7 @@ t.test('postponing and releasing use up no retries, also when the handler does n
 t.test('a handler sees its own releases in the attempts, although they use up no retries', async t => {
   await using queue = await new JobQueue().start()
   const attempts: number[] = []
-  const handler = async (_: unknown, { job }: TaskRun): Promise<void> => {
+  const handler = async (_: unknown, { job }: JobContext): Promise<void> => {
     if (attempts.push(job.attempts) <= 5) await queue.release(job)
     else throw new Error('broken')
   }
@@ -414,7 +414,7 @@ t.test('a handler sees its own releases in the attempts, although they use up no
   await until(async () => (await queue.stats('a')).buried === 1)
   await queue.kick(id)
   await until(() => attempts.length >= 8)
-  await task.stop()
+  await task.close()
   t.strictSame(attempts.slice(0, 8), [1, 2, 3, 4, 5, 6, 7, 1])
 })
 
@@ -436,12 +436,12 @@ t.test('a handler that has finished its job goes on undisturbed, and a stop wait
   const events: unknown[] = []
   const task = new Task<void>(queue, {
     topic: 'a',
-    handler: async (_, { job, signal }) => {
+    handler: async (_, { job, cutoff }) => {
       await queue.delete(job)
       resolve()
       // The first touch would be due after a third of this time.
       await new Promise(resolve => setTimeout(resolve, job.ttrMs / 2))
-      events.push(signal.aborted, await queue.put('b', 'next'))
+      events.push(cutoff.aborted, await queue.put('b', 'next'))
     },
     onError: error => events.push(error)
   })
@@ -556,7 +556,7 @@ t.test('a stop that a handler begins without awaiting it still waits for that ha
   await task.put()
   task.start()
   await stopped
-  t.equal(queue.cut.aborted, true)
+  t.equal(queue.abortSignal.aborted, true)
   t.equal(await storage.find(1), undefined)
 })
 
@@ -564,16 +564,16 @@ t.test('waits and timeouts beyond 24.8 days do not fire at once', async t => {
   const queue = await new JobQueue().start()
   const errors: unknown[] = []
   const { promise: begun, resolve } = Promise.withResolvers<void>()
-  const handler = async (_: unknown, { signal }: { signal: AbortSignal }): Promise<void> => {
+  const handler = async (_: unknown, { cutoff }: { cutoff: AbortSignal }): Promise<void> => {
     resolve()
     await new Promise(resolve => setTimeout(resolve, 30))
-    signal.throwIfAborted()
+    cutoff.throwIfAborted()
   }
   const task = new Task<void>(queue, { topic: 'a', timeout: '100d', handler, onError: error => errors.push(error) })
   task.start()
   await task.put(undefined, { ttr: '100d' })
   await begun
-  await Promise.all([task.stop({ timeout: '100d' }), queue.stop({ timeout: '100d' })])
+  await Promise.all([task.close({ timeout: '100d' }), queue.stop({ timeout: '100d' })])
   t.strictSame(errors, [])
 })
 
@@ -582,7 +582,7 @@ t.test('a task that was stopped does not seem to start again', async t => {
   const task = new Task<string>(queue, { topic: 'a', handler: () => {} })
   task.start()
   task.start()
-  await task.stop()
+  await task.close()
   t.throws(() => task.start(), { code: 'CLOSED' })
 })
 

@@ -2,7 +2,7 @@
 /** The spans of jobs, with OpenTelemetry's own SDK. Every storage's conformance tests cover the stored context. */
 import { context, propagation, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api'
 import t from 'tap'
-import { JobQueue, MemoryStorage, Task, type TaskRun } from '../../src/jobs/index.ts'
+import { JobQueue, MemoryStorage, Task, type JobContext } from '../../src/jobs/index.ts'
 import { startSdk } from '../client/tracing/span-kit.ts'
 import { newJob } from './kit.ts'
 
@@ -11,7 +11,7 @@ const spans = await startSdk()
 t.test("each attempt of each job in a flow continues the producer's trace", async t => {
   await using queue = await new JobQueue().start()
   const seen: unknown[] = []
-  const handler = (value: number, { job }: TaskRun): void => {
+  const handler = (value: number, { job }: JobContext): void => {
     seen.push([String(job.body), propagation.getActiveBaggage()?.getEntry('user')?.value])
     if (value === 1 && job.attempts === 1) throw new Error('not yet')
   }

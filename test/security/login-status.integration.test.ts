@@ -21,7 +21,7 @@ const asAdmin = async (t: Test, { address }: Broker, ...args: string[]) =>
 
 /** Makes a call that only a super user may make. */
 async function listUsers ({ address }: Broker, login: object): Promise<void> {
-  const client = new RingMQ({ brokers: address, timeoutMs: '1m', tls: { ca }, ...login })
+  const client = new RingMQ({ brokers: address, timeout: '1m', tls: { ca }, ...login })
   await client.admin().listUsers().finally(async () => await client.close())
 }
 

@@ -171,7 +171,7 @@ t.test("a tool that reads nothing sets up a group's topics, and its copy of a cl
   await admin.deleteUser('tool')
   const app = await stage.as(t, 'sender', 'retrying-consumer', { topic: ['mails'], group: ['sender'] })
   const running = app.retryingConsumer({ group: 'sender', topics: ['mails'], retry: { maxRetries: 0 }, onError () {} })
-    .run(() => {
+    .forEach(() => {
       throw new Error('no mailbox')
     })
   t.same(await stage.read('mails.sender.dlq', 1), ['one'])

@@ -23,7 +23,7 @@ class Planter {
   readonly #cluster: Cluster
 
   constructor (t: Test, brokers: string, security: SecurityFolder) {
-    const options = { brokers, timeoutMs: 120_000, ...security.login() }
+    const options = { brokers, timeout: 120_000, ...security.login() }
     this.sdk = new RingMQ(options)
     this.#cluster = new Cluster(clusterAt(options))
     t.teardown(async () => {

@@ -25,7 +25,7 @@ t.test('an import goes to a bucket, and its backup needs credentials for that', 
   const archiveStore = seaweed.url
   const brokers = await Brokers.three(t, { restoreFrom: url, restoreBackup: (await run()).id, archiveStore })
   const { address } = brokers.running.get(0)!
-  await using sdk = new RingMQ({ brokers: address, timeoutMs: 60_000 })
+  await using sdk = new RingMQ({ brokers: address, timeout: 60_000 })
   t.same(await read(sdk), all)
 
   const site = await Site.open(t)

@@ -22,7 +22,7 @@ t.test('transactions cross the chunks of a topic that only --tier makes tiered',
   const { id, stderr } = await run('--final', '--tier', topic)
   t.match(stderr, /stay on the disks until you set local.retention.*: orders/)
   const { address } = await restore(id)
-  await using sdk = new RingMQ({ brokers: address, timeoutMs: 60_000 })
+  await using sdk = new RingMQ({ brokers: address, timeout: 60_000 })
   t.same(await read(sdk), ['1:a', '2:b', '4:c', '7:d', '9:e', '10:f'])
   t.ok((await sdk.admin().getTopicStorage(topic))[0]!.localBytes < 100_000, 'only the last chunk is in the log')
   const compared = await runHere(t, [

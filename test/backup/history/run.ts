@@ -43,7 +43,7 @@ const kafka = await startKafka(dataFolder('kafka'), { heapMegabytes: 512, javaFl
 
 /** Each transaction stays open across a sixth of the data, and every second one is aborted. */
 async function fill (): Promise<void> {
-  await using sdk = new RingMQ({ brokers: addressOf(kafka), timeoutMs: 120_000 })
+  await using sdk = new RingMQ({ brokers: addressOf(kafka), timeout: 120_000 })
   const producer = sdk.producer({ transactionalId: 'shop', timeout: '10m' })
   const [random, abort] = [seededRandom(seed).uint32, new Error('abort')]
   await withClient(kafka, async client => {

@@ -225,7 +225,7 @@ t.test("three brokers restore into their original's bucket, and one lacks the se
   const archiveStore = site.path('bucket')
   const original = await Brokers.three(t, { archiveStore })
   const { address } = original.running.get(0)!
-  await using before = new RingMQ({ brokers: address, timeoutMs: 60_000 })
+  await using before = new RingMQ({ brokers: address, timeout: 60_000 })
   await before.admin().createTopic({ name: topic, replicas: 3, config: tiered })
   const delayed = await before.delayedProducer().send({ ...large('delayed'), delay: '1d' })
   for (const word of 'abcde') await before.producer().send(large(word))
@@ -239,7 +239,7 @@ t.test("three brokers restore into their original's bucket, and one lacks the se
   const others = Promise.all([0, 1].map(index => restored.start(index, undefined, { archiveStore })))
   await t.rejects(restored.start(2), /has tiered topics \(orders\); set archive.store/)
   await Promise.all([others, restored.start(2, undefined, { archiveStore })])
-  await using after = new RingMQ({ brokers: [...restored.running.values()].map(one => one.address), timeoutMs: 60_000 })
+  await using after = new RingMQ({ brokers: [...restored.running.values()].map(one => one.address), timeout: 60_000 })
   t.same(await read(after), await read(before))
   await restored.stop(0)
   await after.delayedProducer().reschedule(delayed.id, Date.now())

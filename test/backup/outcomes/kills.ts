@@ -117,7 +117,7 @@ async function replay (store: Store, manifest: Manifest, topic: string): Promise
 }
 
 async function read (address: string, topic: string) {
-  await using sdk = new RingMQ({ brokers: address, timeoutMs: 60_000 })
+  await using sdk = new RingMQ({ brokers: address, timeout: 60_000 })
   const messages = await readTopic(sdk, topic, 'read-committed')
   const client = await RawClient.connect(address)
   const groups = await Array.fromAsync(ids, groupId => {

@@ -52,7 +52,7 @@ t.test("a handler can close the other copy's queue", async t => {
   const { promise: wasAborted, resolve } = Promise.withResolvers<boolean>()
   const task = new other.Task(queue, {
     topic: 'last',
-    handler: (_, { signal }) => queue.close().then(() => resolve(signal.aborted))
+    handler: (_, { cutoff }) => queue.close().then(() => resolve(cutoff.aborted))
   })
   await task.put(1)
   task.start()

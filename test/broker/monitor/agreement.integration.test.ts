@@ -38,7 +38,7 @@ await writeFile(
 )
 const flags = ['--config', join(folder, 'config.yaml'), '--threads', '1', '--jobs-port', '0']
 const broker = await BrokerProcess.start({ root, dataDir: join(folder, 'data'), flags })
-const sdk = new RingMQ({ brokers: broker.address, timeoutMs: '1m' })
+const sdk = new RingMQ({ brokers: broker.address, timeout: '1m' })
 t.teardown(async () => {
   await sdk.close()
   await broker.kill()

@@ -19,7 +19,7 @@ t.test('the alerts about tubes and quotas outlast a change of leader, and end wi
     alertsJobWaitMs: 2000,
     httpConsole: 'auto'
   })
-  const sdk = new RingMQ({ brokers: [...brokers.running.values()].map(({ address }) => address), timeoutMs: '1m' })
+  const sdk = new RingMQ({ brokers: [...brokers.running.values()].map(({ address }) => address), timeout: '1m' })
   t.teardown(async () => await sdk.close())
   const queue = sdk.jobs()
   const ids = [await queue.put('waits', 'x'), await queue.put('fails', 'x')]
@@ -73,7 +73,7 @@ t.test("a group's alert outlasts a change of coordinator, and ends with its caus
     httpConsole: 'auto'
   })
   const addresses = [...brokers.running.values()].map(({ address }) => address)
-  await using sdk = new RingMQ({ brokers: addresses, timeoutMs: '1m' })
+  await using sdk = new RingMQ({ brokers: addresses, timeout: '1m' })
   await sdk.admin().createTopic({ name: 'orders', partitions: 1, replicas: 3 })
   const reset = async (to: string) => {
     const line = `group reset-offsets --group slow --topic orders --to-${to} --execute --broker ${addresses.join()}`
@@ -117,7 +117,7 @@ t.test('three brokers', async t => {
   const first = await controller()
   const [down, other] = [0, 1, 2].filter(index => index !== first) as [number, number]
   const { address } = brokers.running.get(other)!
-  const sdk = new RingMQ({ brokers: address, timeoutMs: '1m' })
+  const sdk = new RingMQ({ brokers: address, timeout: '1m' })
   await sdk.admin().createTopic({ name: 'copied', partitions: 3, replicas: 3 })
   await sdk.admin().createTopic({ name: 'single', partitions: 3, replicas: 1 })
   for (const partition of [0, 1, 2]) await sdk.producer().send({ topic: 'copied', partition, value: 'x' })

@@ -16,7 +16,7 @@ t.test('beyond metrics.topics, the first dead letter of each new topic raises it
   await writeFile(config, JSON.stringify({ metrics: { topics: 1 }, monitor: { interval: '100ms' } }))
   const flags = ['--config', config, '--threads', '1', '--jobs-port', '0']
   const broker = await BrokerProcess.start({ dataDir: join(folder, 'data'), flags })
-  const sdk = new RingMQ({ brokers: broker.address, timeoutMs: '1m' })
+  const sdk = new RingMQ({ brokers: broker.address, timeout: '1m' })
   t.teardown(async () => {
     await sdk.close()
     await broker.kill()

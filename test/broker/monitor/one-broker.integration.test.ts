@@ -24,7 +24,7 @@ const alertsDisabled = ['NoController', 'OfflinePartitions']
 async function open (t: Test, options: BrokerOptions = {}) {
   const receiver = await Receiver.open(t)
   const broker = await openBroker(t, { ...receiver.options, alertsDisabled, ...options })
-  const sdk = new RingMQ({ brokers: broker.address, timeoutMs: '1m' })
+  const sdk = new RingMQ({ brokers: broker.address, timeout: '1m' })
   t.teardown(async () => await sdk.close())
   const run = async (line: string): Promise<string> => {
     const { code, stdout, stderr } = await runHere(t, [...line.split(' '), '--broker', broker.address])
@@ -61,12 +61,12 @@ t.test('a full disk, and the deliveries that it holds up', async t => {
     alertsLateMs: 400
   })
   await run('create-topic --topic orders')
-  await run('delay send --topic orders --message hello --after 1h --own-id a')
+  await run('delay send --topic orders --message hello --delay 1h --idempotency-key a')
   await sdk.delayedProducer().setSchedule('pulse', { topic: 'orders', value: 'tick' }, { every: '1s' })
   // A measurement of the free space is valid for 2 s, so the disk must be full that long before the message is due.
   await until(async () => {
     const startMs = performance.now()
-    await run('delay send --topic orders --message hello --after 3s')
+    await run('delay send --topic orders --message hello --delay 3s')
     return performance.now() - startMs < 900
   })
   free = 0
@@ -249,7 +249,7 @@ t.test('a damaged partition; history, alerts and silences outlast a restart', as
 
   await truncate(join(dataDir, 'meta', 'history'), 100)
   const third = await openBroker(t, options)
-  const admin = new RingMQ({ brokers: third.address, timeoutMs: '1m' })
+  const admin = new RingMQ({ brokers: third.address, timeout: '1m' })
   t.teardown(async () => await admin.close())
   t.notOk((await messagesIn(monitorOf(t, third))).some(Boolean), 'a torn file costs the history and nothing else')
   await admin.admin().deleteTopic('orders')
@@ -267,7 +267,7 @@ t.test('certificates, failed logins, and who may see a series', async t => {
   const receiver = await Receiver.open(t)
   const broker = await openBroker(t, { ...receiver.options, ...folder.brokerOptions(), alertsFailedLogins: 0 })
   const connect = (...login: string[]): RingMQ => {
-    const client = new RingMQ({ brokers: broker.address, timeoutMs: '1m', ...folder.login(...login) })
+    const client = new RingMQ({ brokers: broker.address, timeout: '1m', ...folder.login(...login) })
     t.teardown(async () => await client.close())
     return client
   }

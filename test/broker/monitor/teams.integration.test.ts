@@ -12,7 +12,7 @@ t.test("a team's top has all places for its own tubes, and leaves no denial in t
   const folder = await securityFolder(t)
   const logDir = join(folder.dir, 'logs')
   const { address } = await openSecuredBroker(t, folder, { monitorIntervalMs: 100, metricsTubes: 3, logDir })
-  const sdk = new RingMQ({ brokers: address, timeoutMs: '1m', ...folder.login() })
+  const sdk = new RingMQ({ brokers: address, timeout: '1m', ...folder.login() })
   t.teardown(async () => await sdk.close())
   await sdk.admin().setUser('shop', { password: sharedPassword })
   await sdk.admin().createAcls([

@@ -18,7 +18,7 @@ async function valuesOf ({ host, port }: Broker, name: SeriesName, range: 'now' 
 t.test('after a restart, the first age of a backlog is that of its oldest unread message', async t => {
   const options = { dataDir: await temporaryFolder(t), monitorIntervalMs: 100 }
   const first = await openBroker(t, options)
-  const sdk = new RingMQ({ brokers: first.address, timeoutMs: '1m' })
+  const sdk = new RingMQ({ brokers: first.address, timeout: '1m' })
   await sdk.admin().createTopic({ name: 'orders', partitions: 1 })
   const [producer, nowMs] = [sdk.producer(), Date.now()]
   for (const hours of [3, 2, 1]) {
@@ -37,7 +37,7 @@ t.test('after a restart, the first age of a backlog is that of its oldest unread
 t.test('a coordinator learns the age of a backlog from the leader on another broker', async t => {
   const brokers = await Brokers.three(t, { runsHere: true, monitorIntervalMs: 250 })
   const broker = brokers.running.get(0)!
-  const sdk = new RingMQ({ brokers: broker.address, timeoutMs: '1m' })
+  const sdk = new RingMQ({ brokers: broker.address, timeout: '1m' })
   t.teardown(async () => await sdk.close())
   await sdk.admin().createTopic({ name: 'orders', partitions: 3, replicas: 1 })
   for (const partition of [0, 1, 2]) {
@@ -62,7 +62,7 @@ t.test('the age of an archived backlog needs no download', async t => {
 
 t.test('delayed and scheduled messages arrive when they are delivered', async t => {
   const broker = await openBroker(t, { monitorIntervalMs: 100 })
-  const sdk = new RingMQ({ brokers: broker.address, timeoutMs: '1m' })
+  const sdk = new RingMQ({ brokers: broker.address, timeout: '1m' })
   t.teardown(async () => await sdk.close())
   await sdk.admin().createTopic({ name: 'reminders', partitions: 1 })
   const arrived = async (): Promise<number> => {
@@ -84,7 +84,7 @@ t.test('delayed and scheduled messages arrive when they are delivered', async t 
 
 t.test('the HTTP API has no rate for a topic that the metrics leave out', async t => {
   const broker = await openBroker(t, { monitorIntervalMs: 100, metricsTopics: 0, httpConsole: 'auto' })
-  const sdk = new RingMQ({ brokers: broker.address, timeoutMs: '1m' })
+  const sdk = new RingMQ({ brokers: broker.address, timeout: '1m' })
   t.teardown(async () => await sdk.close())
   await sdk.admin().createTopic({ name: 'orders', partitions: 1 })
   await sdk.producer().send({ topic: 'orders', value: 'x' })

@@ -24,7 +24,7 @@ const calls = 4
 t.test('closed Kafka connections of all threads count for their client id', async t => {
   await ok('POST /topics', { name: 'clicks', partitions: 2 })
   for (let call = 0; call < calls; call++) {
-    await using client = new RingMQ({ brokers: broker.address, clientId: 'resize', timeoutMs: '1m' })
+    await using client = new RingMQ({ brokers: broker.address, clientId: 'resize', timeout: '1m' })
     await client.admin().listTopics()
   }
   await until(async () => (await ok('GET /connections?search=resize')).total === 0)

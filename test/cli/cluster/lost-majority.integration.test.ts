@@ -18,7 +18,7 @@ t.test('without a majority, no stopped broker leads, and commands say what is un
   })
   const last = brokers.running.get(0)!
   const { nodeId } = (await brokers.status(0)).brokers.find(({ name }) => name === 'b0')!
-  const sdk = new RingMQ({ brokers: last.address, timeoutMs: '1m' })
+  const sdk = new RingMQ({ brokers: last.address, timeout: '1m' })
   await sdk.admin().ensureTopic({ name: 'orders', partitions: 3, replicas: 1 })
   await sdk.close()
   const client = await openClient(t, last)
@@ -81,7 +81,7 @@ t.test('one partition of a topic has lost its only replica', async t => {
   const { address } = brokers.running.get(0)!
   const run = async (line: string, timeout = '1m') =>
     await runHere(t, [...line.split(' '), '--broker', address, '--timeout', timeout])
-  await using sdk = new RingMQ({ brokers: address, timeoutMs: '1m' })
+  await using sdk = new RingMQ({ brokers: address, timeout: '1m' })
   await sdk.admin().ensureTopic({ name: 'solo', partitions: 3, replicas: 1 })
   const { nodeId } = (await brokers.status(0)).brokers.find(({ name }) => name === 'b2')!
   const client = await openClient(t, brokers.running.get(0)!)

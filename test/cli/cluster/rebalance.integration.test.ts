@@ -16,7 +16,7 @@ t.test('a plan is shown, throttled, cancelled and run', async t => {
   const first = brokers.running.get(0)!
   const run = async (line: string) =>
     await runHere(t, ['cluster', ...line.split(' '), '--broker', first.address, '--timeout', '1m'])
-  const sdk = new RingMQ({ brokers: first.address, timeoutMs: '1m' })
+  const sdk = new RingMQ({ brokers: first.address, timeout: '1m' })
   t.teardown(async () => await sdk.close())
   const admin = sdk.admin()
   const alerts = async (): Promise<string> =>

@@ -10,7 +10,7 @@ t.test('consumer groups, share groups, transactions and jobs do not stand in the
   const { address } = brokers.running.get(0)!
   const run = async (line: string) =>
     await runHere(t, ['cluster', ...line.split(' '), '--broker', address, '--timeout', '1m'])
-  const client = new RingMQ({ brokers: address, timeoutMs: '1m' })
+  const client = new RingMQ({ brokers: address, timeout: '1m' })
   t.teardown(async () => await client.close())
   await client.admin().createTopic({ name: 'orders', partitions: 1, replicas: 3 })
 

@@ -18,7 +18,7 @@ t.test('a wait ends with what has happened', async t => {
   const { address } = brokers.running.get(2)!
   const run = async (line: string) =>
     await runHere(t, ['cluster', ...line.split(' '), '--broker', address, '--timeout', '1m'])
-  const sdk = new RingMQ({ brokers: address, timeoutMs: '1m' })
+  const sdk = new RingMQ({ brokers: address, timeout: '1m' })
   const cluster = new Cluster({ brokers: [parseAddress(address)!], timeoutMs: 60_000 })
   t.teardown(async () => {
     cluster.close()

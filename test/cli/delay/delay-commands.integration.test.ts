@@ -21,16 +21,16 @@ t.test('a message from its sending to its delivery', async t => {
     'orders',
     '--message',
     'check payment',
-    '--after',
+    '--delay',
     '30m',
     '--header',
     'a=b=c',
-    '--own-id',
+    '--idempotency-key',
     'order 17'
   )
   t.match(sent, { code: 0, stdout: /^[0-9a-f]{8}-0-0 \(order 17\) is due at \d{4}-.*Z \(in (29|30)m.*\)\n$/ })
   const id = sent.stdout.split(' ')[0]!
-  for (const name of [[id], ['--topic', 'orders', '--own-id', 'order 17']]) {
+  for (const name of [[id], ['--topic', 'orders', '--idempotency-key', 'order 17']]) {
     t.match(await run('query', ...name), { code: 0, stdout: sent.stdout.split(' (in')[0] })
   }
   t.match(await run('list', '--topic', 'orders'), {
@@ -62,7 +62,7 @@ t.test('messages get another time, or are cancelled', async t => {
     await send('--at', '2100-01-01').catch(error => String(error))
   ]
   t.match(ids[2], /ringmq\.delay\.max/)
-  t.match(await run('reschedule', ids[0]!, '--after', '1h', '--json'), { code: 0, stdout: /"state": "waiting"/ })
+  t.match(await run('reschedule', ids[0]!, '--delay', '1h', '--json'), { code: 0, stdout: /"state": "waiting"/ })
   t.match(await run('reschedule', ids[0]!, '--at', new Date(broker.clock.now + 5000).toISOString()), {
     code: 0,
     stdout: /\n$/
@@ -73,7 +73,7 @@ t.test('messages get another time, or are cancelled', async t => {
     stdout: `${ids[1]} was cancelled\n`,
     stderr: /1 message cannot be cancelled: .* was delivered/
   })
-  t.match(await run('reschedule', `${ids[0]}99`, '--after', '1h'), {
+  t.match(await run('reschedule', `${ids[0]}99`, '--delay', '1h'), {
     code: 7,
     stderr: /1 message cannot be rescheduled: .* is not known/
   })
@@ -81,12 +81,12 @@ t.test('messages get another time, or are cancelled', async t => {
 })
 
 t.test('a topic that a message makes is named, as its name may be misspelt', async t => {
-  t.match(await run('send', '--topic', 'ordres', '--message', 'x', '--after', '1h'), {
+  t.match(await run('send', '--topic', 'ordres', '--message', 'x', '--delay', '1h'), {
     code: 0,
     stdout: /is due/,
     stderr: 'there was no topic ordres: the broker created it\n'
   })
-  t.match(await run('send', '--topic', 'ordres', '--message', 'x', '--after', '1h'), { code: 0, stderr: '' })
+  t.match(await run('send', '--topic', 'ordres', '--message', 'x', '--delay', '1h'), { code: 0, stderr: '' })
 })
 
 t.test('a list ends at its count, and says so', async t => {
@@ -121,7 +121,7 @@ t.test('why a message is not there', async t => {
     t.match(await run('why', id), { code: 0, stdout: new RegExp(`^${id} is not known\n[^]*${line.source}`) })
   }
   t.match(
-    (await run('why', '--topic', 'orders', '--own-id', 'nobody')).stdout,
+    (await run('why', '--topic', 'orders', '--idempotency-key', 'nobody')).stdout,
     /^no message of orders with the own id nobody waits\n {2}a name finds a message only while it waits/
   )
   const name = ['--topic', 'orders', '--idempotency-key', 'nobody']
@@ -130,20 +130,20 @@ t.test('why a message is not there', async t => {
 
 t.test('wrong words are explained', async t => {
   const cases: ReadonlyArray<[args: string[], stderr: RegExp, code?: number]> = [
-    [['send', '--topic', 'orders', '--after', '5s'], /no text given/],
-    [['send', '--message', 'x', '--after', '5s'], /no topic named/],
+    [['send', '--topic', 'orders', '--delay', '5s'], /no text given/],
+    [['send', '--message', 'x', '--delay', '5s'], /no topic named/],
     [['send', '--topic', 'orders', '--message', 'x'], /either --delay DURATION or --at TIME/],
     [
-      ['send', '--topic', 'orders', '--message', 'x', '--after', '5s', '--own-id', ''],
+      ['send', '--topic', 'orders', '--message', 'x', '--delay', '5s', '--idempotency-key', ''],
       /--idempotency-key: "" is not allowed; allowed: a text of 1 to 255 bytes/
     ],
     [
-      ['send', '--topic', 'orders', '--message', 'x', '--after', '5'],
+      ['send', '--topic', 'orders', '--message', 'x', '--delay', '5'],
       /--delay: "5" is not allowed; allowed: a duration/
     ],
-    [['send', '--topic', 'orders', '--message', 'x', '--after', '41d'], /exceeds .*ringmq\.delay\.max.*40 days/, 7],
-    [['send', '--topic', 'orders', '--message', 'x', '--after', '99999999d'], /above the limit ringmq\.delay\.max/, 7],
-    [['send', '--topic', 'orders', '--message', 'x', '--after', '9999999999d'], /--delay: .*ringmq\.delay\.max/],
+    [['send', '--topic', 'orders', '--message', 'x', '--delay', '41d'], /exceeds .*ringmq\.delay\.max.*40 days/, 7],
+    [['send', '--topic', 'orders', '--message', 'x', '--delay', '99999999d'], /above the limit ringmq\.delay\.max/, 7],
+    [['send', '--topic', 'orders', '--message', 'x', '--delay', '9999999999d'], /--delay: .*ringmq\.delay\.max/],
     [['send', '--topic', 'orders', '--message', 'x', '--at', 'noon'], /--at: "noon" /],
     [
       ['send', '--topic', 'orders', '--message', 'x', '--level', '19'],
@@ -155,7 +155,7 @@ t.test('wrong words are explained', async t => {
     ],
     [['query'], /no message named/],
     [['query', 'order-17'], /"order-17" is not a delayed message id.*--topic NAME --delay-name order-17/],
-    [['cancel', '--own-id', 'x'], /no topic named/],
+    [['cancel', '--idempotency-key', 'x'], /no topic named/],
     [['reschedule', '00000000-0-0'], /either --delay DURATION or --at TIME/],
     [['list', '--topic', 'nowhere'], /there is no topic nowhere/, 4]
   ]
@@ -165,16 +165,16 @@ t.test('wrong words are explained', async t => {
 })
 
 t.test('text of users stays text', async t => {
-  const id = await send('--level', '2h', '--own-id', 'a\nb\x1b[31m')
+  const id = await send('--level', '2h', '--idempotency-key', 'a\nb\x1b[31m')
   t.match(await run('query', id), { stdout: /\(a\\u\{a\}b\\u\{1b\}\[31m\)/ })
   t.match(await run('list', '--topic', 'orders'), { stdout: /│ a\\u\{a\}b\\u\{1b\}\[31m │/ })
 })
 
 t.test('held messages are listed, explained, released and replaced, or expire', async t => {
-  const named = ['--topic', 'orders', '--own-id', 'ship']
-  const old = await send('--own-id', 'ship', '--hold', '1h')
-  const held = await send('--own-id', 'ship', '--hold', '1h', '--after', '5m', '--replace', '--priority', '7')
-  const forgotten = await send('--own-id', 'forgotten', '--hold', '1h')
+  const named = ['--topic', 'orders', '--idempotency-key', 'ship']
+  const old = await send('--idempotency-key', 'ship', '--hold', '1h')
+  const held = await send('--idempotency-key', 'ship', '--hold', '1h', '--delay', '5m', '--replace', '--priority', '7')
+  const forgotten = await send('--idempotency-key', 'forgotten', '--hold', '1h')
   t.match(await run('why', old), { stdout: /was replaced by a later message.*\n.*\n.*query by its idempotency key/ })
   t.match(await run('why', ...named), { stdout: /is held until.*\n.*\n.*5m after it is released\n.*priority is 7/ })
   t.match(await run('list', '--topic', 'orders'), { stdout: /ship .*held, expires when due; priority 7/ })
@@ -184,11 +184,11 @@ t.test('held messages are listed, explained, released and replaced, or expire', 
   t.match(await run('release', forgotten), { code: exitCode.rejected, stderr: /cannot be released: .* expired/ })
   const sending = ['send', '--topic', 'orders', '--message', 'x']
   t.match(await run(...sending, '--hold', '1h'), { code: exitCode.usage, stderr: /hold needs an --idempotency-key/ })
-  t.match(await run(...sending, '--after', '1s', '--priority', '1.5'), { code: exitCode.usage, stderr: /--priority/ })
+  t.match(await run(...sending, '--delay', '1s', '--priority', '1.5'), { code: exitCode.usage, stderr: /--priority/ })
 })
 
 t.test('a query shows the key, value and headers', async t => {
-  const id = await send('--after', '1h', '--key', 'a\nb', '--header', 'h=1', '--header', 'h=2', '--partition', '0')
+  const id = await send('--delay', '1h', '--key', 'a\nb', '--header', 'h=1', '--header', 'h=2', '--partition', '0')
   t.match(await run('query', id), { stdout: '\n  key "a\\nb"  value "x"  header "h" "1"  header "h" "2"\n' })
   t.hasStrict(JSON.parse((await run('query', id, '--json')).stdout), {
     key: 'a\nb',

@@ -20,7 +20,7 @@ const brokers = await Brokers.three(t, {
   httpConsole: 'auto'
 })
 const addresses = [...brokers.running.values()].map(({ address }) => address)
-const client = new RingMQ({ brokers: addresses, timeoutMs: '1m' })
+const client = new RingMQ({ brokers: addresses, timeout: '1m' })
 t.teardown(async () => await client.close())
 const admin = client.admin()
 const api = apiOf(addresses[0]!)
@@ -40,7 +40,7 @@ const key = 'anna\u001b[2J'
 const stop = await blockGroup(t, client, key, 3)
 
 t.test('each group shows its type and members', async t => {
-  const cluster = new Cluster(clusterAt({ brokers: addresses, timeoutMs: '1m' }))
+  const cluster = new Cluster(clusterAt({ brokers: addresses, timeout: '1m' }))
   t.teardown(() => cluster.close())
   await admin.alterGroup('billing', { 'consumer.session.timeout.ms': '20m' })
   const join = { groupId: 'billing', memberId: 'm', memberEpoch: 0, rebalanceTimeoutMs: 60_000, topicPartitions: [] }

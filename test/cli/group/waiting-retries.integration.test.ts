@@ -17,7 +17,7 @@ const brokers = await Brokers.three(t, {
   httpConsole: 'auto'
 })
 const addresses = [...brokers.running.values()].map(({ address }) => address)
-const client = new RingMQ({ brokers: addresses, timeoutMs: '1m' })
+const client = new RingMQ({ brokers: addresses, timeout: '1m' })
 t.teardown(async () => await client.close())
 const admin = client.admin()
 await admin.createTopic({ name: 'mail', partitions })

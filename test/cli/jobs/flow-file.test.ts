@@ -2,7 +2,7 @@ import t from 'tap'
 import { parseFlow } from '../../../src/cli/jobs/flow-file.ts'
 
 const flow = `{
-  "tube": "refund", "ownId": 1541815603606036481, "priority": 5.0,
+  "tube": "refund", "idempotencyKey": 1541815603606036481, "priority": 5.0,
   "body": { "order": 1541815603606036481, "amount": 1.0, "10": "é", "2": [] },
   "children": [{ "tube": "a", "body": "a \\"text\\"" }, { "tube": "a", "body": null }, { "tube": "a" }]
 }

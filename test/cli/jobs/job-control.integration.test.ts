@@ -48,10 +48,10 @@ t.test('reserve tells of a cancellation while its output was being read', async 
 })
 
 t.test('an idempotency key finds and cancels its job', async t => {
-  const { id } = await json('put 2026 hello --own-id anna')
-  t.has(await json('peek 2026 --own-id anna'), { id, body: 'hello' })
-  t.same(await json('cancel 2026 --own-id anna'), [{ id, cancelled: true }])
-  t.match(await run('cancel 2026 --own-id anna'), { code: 4, stderr: /no job with the idempotency key anna/ })
+  const { id } = await json('put 2026 hello --idempotency-key anna')
+  t.has(await json('peek 2026 --idempotency-key anna'), { id, body: 'hello' })
+  t.same(await json('cancel 2026 --idempotency-key anna'), [{ id, cancelled: true }])
+  t.match(await run('cancel 2026 --idempotency-key anna'), { code: 4, stderr: /no job with the idempotency key anna/ })
 })
 
 t.test('a tube is emptied, except for its running jobs', async t => {
@@ -154,11 +154,11 @@ t.test('a lost result is not shown as an empty one', async t => {
 
 t.test('wrong words are explained', async t => {
   const cases = {
-    'put x a --own-id a --debounce-id a': /use one of them/,
+    'put x a --idempotency-key a --debounce-id a': /use one of them/,
     'put x --debounce-id a': /--debounce-id is for one job/,
     'put x a --keep-failed 0': /--keep-failed: .* from 1ms to 365d/,
     'cancel emails': /not a job id/,
-    'cancel a b --own-id c': /exactly one tube/,
+    'cancel a b --idempotency-key c': /exactly one tube/,
     'search x a --state done': /--state: "done" is not allowed/,
     'bury 1 --stack a': /--stack needs --error/
   }

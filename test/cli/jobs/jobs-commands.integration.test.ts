@@ -133,13 +133,13 @@ t.test('a file from a Windows editor gives the same jobs', async t => {
 })
 
 t.test('a job with an own id is put once', async t => {
-  const id = await put('orders', 'x', '--own-id', 'order 17')
-  t.match(await run('put', 'orders', 'y', '--own-id', 'order 17'), {
+  const id = await put('orders', 'x', '--idempotency-key', 'order 17')
+  t.match(await run('put', 'orders', 'y', '--idempotency-key', 'order 17'), {
     code: 0,
     stdout: `${id}\n`,
     stderr: `job ${id} already has the idempotency key order 17; no new job was put\n`
   })
-  t.match(await run('put', 'orders', 'y', '--own-id', 'order 17', '--json'), {
+  t.match(await run('put', 'orders', 'y', '--idempotency-key', 'order 17', '--json'), {
     code: 0,
     stdout: `{"id":${id},"isNew":false}\n`,
     stderr: ''
@@ -201,7 +201,7 @@ t.test('a job that nobody could read is given back', async t => {
 t.test('wrong words are explained', async t => {
   const cases: ReadonlyArray<[args: string[], stderr: RegExp, code?: number]> = [
     [['put', 'x', 'text', '--file', 'y'], /a body argument cannot be combined with --file or --whole/],
-    [['put', 'x', '--own-id', 'y'], /--idempotency-key is for one job/],
+    [['put', 'x', '--idempotency-key', 'y'], /--idempotency-key is for one job/],
     [
       ['put', 'x', 'text', '--priority', '-1'],
       /--priority: "-1" is not allowed; allowed: a whole number from 0 to 4294967295/
@@ -210,7 +210,7 @@ t.test('wrong words are explained', async t => {
     [['put', 'x', 'text', '--ttr', '0'], /--ttr: "0" is not allowed; allowed: a duration from 1ms to 3650d/],
     [['put', 'x', 'text', '--delay', '3651d'], /--delay: "3651d" is not allowed; allowed: a duration from 0 to 3650d/],
     [
-      ['put', 'x', 'text', '--own-id', 'ä'.repeat(128)],
+      ['put', 'x', 'text', '--idempotency-key', 'ä'.repeat(128)],
       /--idempotency-key: ".*" is not allowed; allowed: a text of 1 to 255 bytes/
     ],
     [['put', '', 'text'], /"" is not a valid tube name; allowed: 1 to 200 bytes/],

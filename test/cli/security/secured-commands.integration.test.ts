@@ -183,7 +183,7 @@ t.test('a share consumer names its role, which suffices for settings, dead lette
   const resources = '--user packer --topic parcels --group packing'
   await succeed(`acl grant --role retrying-consumer ${resources}`)
   await using client = new RingMQ({ brokers: broker.address, ...folder.login('packer', 'pass word') })
-  const options = { group: 'packing', topics: ['parcels'], orderBy: 'key', maxRetries: 0, onError: () => {} } as const
+  const options = { group: 'packing', topics: ['parcels'], orderBy: 'key', retries: 0, onError: () => {} } as const
   const consumer = client.shareConsumer(options)
   await t.rejects(consumer.run(() => {}), { message: /DescribeConfigs on group "packing".*role share-consumer/ })
   await succeed(`acl grant --role share-consumer ${resources} --topic letters`)

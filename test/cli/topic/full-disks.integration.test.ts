@@ -52,7 +52,7 @@ async function fillAndFree (t: Test, replicas: number): Promise<void> {
     if (code !== 0) throw new Error(stderr)
     return JSON.parse(stdout)
   }
-  await using sdk = new RingMQ({ brokers: address, timeoutMs: '1m' })
+  await using sdk = new RingMQ({ brokers: address, timeout: '1m' })
   await sdk.admin().createTopic({ name: 'logs', partitions: 1, replicas, config: { 'segment.bytes': '2097152' } })
   const producer = sdk.producer({ compression: 'none' })
   const sent = []
@@ -66,7 +66,7 @@ async function fillAndFree (t: Test, replicas: number): Promise<void> {
     return saved.filter(one => one !== undefined && one.state.durable.segmentBase >= 30).length === replicas
   }, 'the messages are older than the last checkpoint')
 
-  await using hasty = new RingMQ({ brokers: address, timeoutMs: 500 })
+  await using hasty = new RingMQ({ brokers: address, timeout: 500 })
   await fillUp(brokers, disks, hasty, replicas)
 
   // The partition has no leader for a moment, because full replicas campaign last.
@@ -101,7 +101,7 @@ t.test('the disks fill one after another under a consumer group', async t => {
   await run('topic create logs --partitions 1 --replicas 3')
   const acknowledged: string[] = []
   const produce = async (): Promise<void> => {
-    await using sdk = new RingMQ({ brokers: addresses, timeoutMs: '1m' })
+    await using sdk = new RingMQ({ brokers: addresses, timeout: '1m' })
     for (let count = 0; count < 8; count++) {
       const value = `order ${acknowledged.length} `.padEnd(900_000, 'x')
       await sdk.producer({ compression: 'none' }).send({ topic: 'logs', value })
@@ -114,7 +114,7 @@ t.test('the disks fill one after another under a consumer group', async t => {
   await until(async () => (await run('cluster status')).stdout.match(/ 0 under-replicated/g)?.length === 2)
   disks[0]!.fill()
   await produce()
-  await using hasty = new RingMQ({ brokers: addresses, timeoutMs: 500 })
+  await using hasty = new RingMQ({ brokers: addresses, timeout: 500 })
   await fillUp(brokers, disks, hasty, 3)
   // The group goes on committing, until its coordinator's log is full too.
   const { cluster } = cutterOf(t, ...brokers.running.values())

@@ -24,7 +24,7 @@ async function open (t: Test, outcomes: Array<typeof done | 'end'>, timeoutMs = 
     const entries = [{ ...next, name, user: name, topicId, partitions: [{ ...next, index: 0, lowWatermark: 1 }] }]
     return { ...next, topics: entries, results: entries, silences: [] }
   })
-  const client = new RingMQ({ brokers: `${address.host}:${address.port}`, timeoutMs })
+  const client = new RingMQ({ brokers: `${address.host}:${address.port}`, timeout: timeoutMs })
   t.teardown(async () => await client.close())
   return { admin: client.admin(), requests }
 }

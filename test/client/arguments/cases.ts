@@ -1,7 +1,7 @@
 /** For each public call that stores data: how to make it, and how to see what it has stored. */
 import { retryNames } from '../../../src/client/retries/retry-names.ts'
 import type { Admin, RingMQ } from '../../../src/index.ts'
-import type { Job, JobQueue, Task, TaskDefinition } from '../../../src/jobs/index.ts'
+import type { Job, JobQueue, Task, TaskOptions } from '../../../src/jobs/index.ts'
 import { until } from '../../support/until.ts'
 
 interface Scene<Subject> {
@@ -15,7 +15,7 @@ interface Scene<Subject> {
   readonly call: (target: object, ...args: unknown[]) => Promise<never>
 }
 export interface JobScene extends Scene<JobQueue> {
-  readonly task: (options?: Omit<TaskDefinition<unknown>, 'topic'>) => Task<unknown>
+  readonly task: (options?: Omit<TaskOptions<unknown>, 'topic'>) => Task<unknown>
 }
 export type ClientScene = Scene<RingMQ>
 

@@ -28,7 +28,7 @@ function start (
     ? client.transactionalConsumer(options)
     : client.consumer(options)
   const ended = way === 'run'
-    ? consumer.run(((messages: ConsumedMessage[]) => messages.forEach(work)) as never)
+    ? consumer.forEach(((messages: ConsumedMessage[]) => messages.forEach(work)) as never)
     : consumer.forEach(work)
   ended.catch(() => {})
   return [consumer, ended]

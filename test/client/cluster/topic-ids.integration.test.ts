@@ -48,9 +48,9 @@ const ways = {
   },
   'a transactional consumer': async (client, work) => await client.transactionalConsumer(group).run(work),
   'a retrying consumer': async (client, work) =>
-    await client.retryingConsumer(group).run(async message => await work([message])),
+    await client.retryingConsumer(group).forEach(async message => await work([message])),
   'a retrying consumer whose work fails': async (client, work) =>
-    await client.retryingConsumer(group).run(async message => {
+    await client.retryingConsumer(group).forEach(async message => {
       await work([message])
       if (String(message.value) === 'a') throw new Error('no paper')
     })

@@ -27,7 +27,7 @@ for (const kind of ['consumer', 'transactionalConsumer', 'retryingConsumer'] as 
     const seen: string[] = []
     const start = (): () => Promise<unknown> => {
       const consumer = client[kind]({ ...group, start: 'latest' })
-      const running = consumer.run((given: any) => {
+      const running = consumer.forEach((given: any) => {
         seen.push(...valuesOf([given].flat()))
       })
       return async () => await Promise.all([consumer.close(), running])

@@ -113,7 +113,7 @@ t.test('deserializers give every kind of consumer its types', async t => {
     client.transactionalConsumer(of('transactional')).run(([message]) => {
       values.push(message!.value)
     }),
-    client.retryingConsumer(of('retrying')).run(({ value }) => {
+    client.retryingConsumer(of('retrying')).forEach(({ value }) => {
       values.push(value)
     })
   ]
@@ -140,7 +140,7 @@ t.test('a message that cannot be deserialized has failed', async t => {
   await t.rejects(Array.fromAsync(client.consumer(options)), failure)
   t.same(await committedBy(raw), [1])
   await t.rejects(client.consumer({ ...options, retries: 0 }).poll('1m'), failure)
-  const running = client.retryingConsumer({ ...options, retry: { maxRetries: 0 } }).run(() => {})
+  const running = client.retryingConsumer({ ...options, retry: { maxRetries: 0 } }).forEach(() => {})
   await until(async () => (await committedBy(raw))[0] === 2)
   t.match(await Array.fromAsync(client.deadLetters({ group: group.group, topic: 'numbers' }).list()), [{
     value: Buffer.from('{'),

@@ -19,7 +19,7 @@ for (const kind of ['forEach', 'retrying']) {
       const options = { concurrency: 3, signal: stop.signal }
       await (kind === 'forEach'
         ? client.consumer(group).forEach(work, { ...options, orderBy: 'key' })
-        : client.retryingConsumer(group).run(work, options))
+        : client.retryingConsumer(group).forEach(work, options))
     }
     t.same(seen, ['a:1', 'b:1', 'c:1', 'a:2', 'a:3', 'a:4'])
     t.same(await committedBy(raw), [6])
@@ -32,7 +32,7 @@ t.test('a failure behind an unfinished message is stored at a stop, once', async
   const seen: string[] = []
   for (const isLast of [false, true]) {
     const consumer = client.retryingConsumer({ ...group, retry: { maxRetries: 0 } })
-    const running = consumer.run(async ({ key }, { signal }) => {
+    const running = consumer.forEach(async ({ key }, { signal }) => {
       seen.push(String(key))
       if (String(key) === 'b') throw new Error('bad')
       if (String(key) === 'a' && !isLast) await once(signal, 'abort').then(() => signal.throwIfAborted())
@@ -53,7 +53,7 @@ t.test('stops that interrupt the same message again and again make no dead lette
   const attempts: number[] = []
   for (let stops = 0; stops <= 6; stops++) {
     const stop = new AbortController()
-    await client.retryingConsumer({ ...group, retry: { maxRetries: 0 } }).run(({ attempt }, { signal }) => {
+    await client.retryingConsumer({ ...group, retry: { maxRetries: 0 } }).forEach(({ attempt }, { signal }) => {
       attempts.push(attempt)
       stop.abort()
       if (stops < 6) signal.throwIfAborted()
@@ -69,7 +69,7 @@ t.test('a retrying consumer commits what is finished as soon as it is told to st
   const slow = Promise.withResolvers<void>()
   const seen: string[] = []
   const consumer = client.retryingConsumer(group)
-  const running = consumer.run(async ({ value }) => {
+  const running = consumer.forEach(async ({ value }) => {
     if (seen.push(String(value)) === 3) await slow.promise
   })
   await until(() => seen.length === 3)

@@ -71,7 +71,7 @@ t.test('after a loss, one slow message does not stop the other keys of a retryin
   const { client } = await openAfterLoss(t, numbers(count).map(key => `${key}:`), 5000)
   const [seen, allSeen] = [new Set<number>(), Promise.withResolvers<void>()]
   const consumer = client.retryingConsumer({ ...group, maxMessages: 20, onError () {} })
-  const running = consumer.run(async ({ offset }) => {
+  const running = consumer.forEach(async ({ offset }) => {
     if (seen.add(offset).size === count) allSeen.resolve()
     if (offset === 50) await allSeen.promise
   }, { concurrency: 4 })
@@ -86,7 +86,7 @@ t.test('a commit from before a loss does not pass for the failed commit of a dea
   let failedCommits = (): unknown[] => []
   const givenUp = Promise.withResolvers<unknown>()
   const consumer = client.retryingConsumer({ ...group, retries: 0, onGiveUp: givenUp.resolve })
-  const running = consumer.run(() => {
+  const running = consumer.forEach(() => {
     failedCommits = failNextTransaction(t)
     throw new Error('refused')
   })
@@ -294,7 +294,7 @@ t.test('a retrying consumer corrects a commit that arrives after its return to a
   })
   const consumer = client.retryingConsumer({ ...group, onError () {} })
   // With a spare worker, the batch ends before its commit does.
-  const running = consumer.run(() => setTimeout(1), { concurrency: 11 })
+  const running = consumer.forEach(() => setTimeout(1), { concurrency: 11 })
   await arrived!.promise
   await Promise.all([consumer.close(), running])
   t.same(await committedBy(raw), [0])
@@ -359,7 +359,7 @@ t.test('a dead letter beyond a loss is stored, although an unfinished message ke
   const commits = t.capture(GroupMember.prototype, 'commit', async () => {})
   const givenUp = Promise.withResolvers<unknown>()
   const consumer = client.retryingConsumer({ ...group, retries: 0, onGiveUp: givenUp.resolve })
-  const running = consumer.run(async ({ offset }) => {
+  const running = consumer.forEach(async ({ offset }) => {
     if (offset === 0) await Promise.all([put(raw, numbers(11, 1).map(key => `${key}:`)), givenUp.promise])
     if (offset !== 11) return
     failNextTransaction(t)

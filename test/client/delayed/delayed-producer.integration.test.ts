@@ -97,16 +97,23 @@ t.test('an own id finds its message, and is taken while that waits', async t => 
   await createTopic(raw, 'orders', 8)
   const ownIds = Array.from({ length: 40 }, (_, i) => `order-${i}`)
   const put = async (ownId: string): Promise<string> =>
-    (await delayed.produceDelayed({ topic: 'orders', value: ownId }, '1h', { ownId })).id
+    (await delayed.produceDelayed({ topic: 'orders', value: ownId }, '1h', { idempotencyKey: ownId })).id
   const ids = await Promise.all(ownIds.map(put))
   t.ok(new Set(ids.map(id => id.split('-')[1])).size > 1, 'on several partitions')
-  t.same(await Promise.all(ownIds.map(async ownId => (await delayed.query({ topic: 'orders', ownId })).id)), ids)
+  t.same(
+    await Promise.all(ownIds.map(async ownId => (await delayed.query({ topic: 'orders', idempotencyKey: ownId })).id)),
+    ids
+  )
   const again = await Promise.allSettled([...ownIds.slice(0, 20), 'another', ...ownIds.slice(20)].map(put))
   t.same(again.filter(({ status }) => status === 'fulfilled').length, 1, 'those that are taken fail alone')
   t.match(again[0], { reason: { code: 'DUPLICATE_RESOURCE' } })
-  t.match(await delayed.cancel({ topic: 'orders', ownId: 'order-7' }), { id: ids[7], state: 'cancelled' })
+  t.match(await delayed.cancel({ topic: 'orders', idempotencyKey: 'order-7' }), { id: ids[7], state: 'cancelled' })
   t.not(await put('order-7'), ids[7])
-  t.match(await delayed.query({ topic: 'orders', ownId: 'nobody' }), { id: null, ownId: 'nobody', state: 'unknown' })
+  t.match(await delayed.query({ topic: 'orders', idempotencyKey: 'nobody' }), {
+    id: null,
+    ownId: 'nobody',
+    state: 'unknown'
+  })
 })
 
 t.test('a list has all messages that wait, in the order in which they are due, over pages and partitions', async t => {
@@ -207,7 +214,7 @@ t.test('wrong values are refused in words, and nothing is sent', async t => {
     [{ brokers: [] }, /^brokers: an empty list /],
     [{ brokers: ['http://a'] }, /^brokers: "http:\/\/a" is not allowed; allowed: HOST or HOST:PORT/],
     [{ broker: ['a:1'] }, /^there is no option broker; did you mean brokers\?$/],
-    [{ brokers: ['a'], timeoutMs: 'soon' }, /^timeoutMs: "soon" /]
+    [{ brokers: ['a'], timeout: 'soon' }, /^timeout: "soon" /]
   ]
   for (const [given, message] of options) {
     t.throws(() => new RingMQ(given as never), { code: 'INVALID_ARGUMENT', message })
@@ -217,7 +224,7 @@ t.test('wrong values are refused in words, and nothing is sent', async t => {
 
 t.test('what cannot be done fails with a code', async t => {
   const [nobody] = await closedAddresses(1) as [{ host: string, port: number }]
-  const alone = new RingMQ({ brokers: [`${nobody.host}:${nobody.port}`], timeoutMs: 100 })
+  const alone = new RingMQ({ brokers: [`${nobody.host}:${nobody.port}`], timeout: 100 })
   await t.rejects(alone.delayedProducer().produceDelayed({ topic: 'orders', value: '' }, 1), {
     code: 'ECONNREFUSED',
     canRetry: true
@@ -244,7 +251,7 @@ t.test('what cannot be done fails with a code', async t => {
     message: /ringmq\.delay\.max/
   })
   await t.rejects(delayed.produceDelayed({ topic: 'a b', value: '' }, 1), { code: 'INVALID_TOPIC_EXCEPTION' })
-  await t.rejects(delayed.query({ topic: 'nowhere', ownId: 'x' }), {
+  await t.rejects(delayed.query({ topic: 'nowhere', idempotencyKey: 'x' }), {
     code: 'UNKNOWN_TOPIC_OR_PARTITION',
     message: 'there is no topic nowhere'
   })

@@ -34,7 +34,7 @@ async function open (
     if (said.errorCode === 0) offset += values.length
     return { topics: [{ topicId, partitions: [{ index: 0, errorMessage: null, baseOffset, ...said }] }] }
   })
-  const client = new RingMQ({ brokers: [`${address.host}:${address.port}`], timeoutMs })
+  const client = new RingMQ({ brokers: [`${address.host}:${address.port}`], timeout: timeoutMs })
   t.teardown(async () => await client.close())
   return { client, sent }
 }
@@ -47,7 +47,7 @@ t.test('a broker that has no delayed messages is named, at once', async t => {
         (api === 'apiVersions' ? { errorCode: 0, apiKeys: [] } : 'end'),
     { scriptsVersions: true }
   )
-  const client = new RingMQ({ brokers: [`${address.host}:${address.port}`], timeoutMs: 60_000 })
+  const client = new RingMQ({ brokers: [`${address.host}:${address.port}`], timeout: 60_000 })
   const expected = {
     code: 'UNSUPPORTED_VERSION',
     message: `${address.host}:${address.port} has no delayed messages: it is not RingMQ`,

@@ -41,7 +41,7 @@ async function serveQueries (t: Test, respond: (offsets: number[]) => object[] |
 }
 
 function connect (t: Test, address: string, timeoutMs = 30_000): RingMQ {
-  const client = new RingMQ({ brokers: [address], timeoutMs })
+  const client = new RingMQ({ brokers: [address], timeout: timeoutMs })
   t.teardown(async () => await client.close())
   return client
 }
@@ -51,7 +51,7 @@ t.test('each message of the producer is reported once, with its outcome', async 
   const client = connect(t, broker.address)
   const outcomes: DelayedOutcome[] = []
   const delayed = client.delayedProducer({ onOutcome: outcome => outcomes.push(outcome) })
-  const first = await delayed.produceDelayedAfter(message, '40d', { ownId: 'order-17' })
+  const first = await delayed.produceDelayedAfter(message, '40d', { idempotencyKey: 'order-17' })
   const second = await delayed.produceDelayedAfter(message, '40d')
   await client.delayedProducer().produceDelayedAfter(message, '1d')
   await connect(t, broker.address).delayedProducer().cancel(second.id)
@@ -78,10 +78,10 @@ t.test('replaced, expired and released messages are reported as such', async t =
   const states = new Map<string, string>()
   const delayed = connect(t, broker.address).delayedProducer({ onOutcome: ({ id, state }) => states.set(id, state) })
   const sent = [
-    await delayed.produceDelayedAfter(message, '1h', { ownId: 'debounced', replace: true }),
-    await delayed.produceDelayedAfter(message, '1h', { ownId: 'debounced', replace: true }),
-    await delayed.produceDelayedAfter(message, 0, { ownId: 'forgotten', hold: '1h' }),
-    await delayed.produceDelayedAfter(message, 0, { ownId: 'released', hold: '1h' })
+    await delayed.produceDelayedAfter(message, '1h', { idempotencyKey: 'debounced', replace: true }),
+    await delayed.produceDelayedAfter(message, '1h', { idempotencyKey: 'debounced', replace: true }),
+    await delayed.produceDelayedAfter(message, 0, { idempotencyKey: 'forgotten', hold: '1h' }),
+    await delayed.produceDelayedAfter(message, 0, { idempotencyKey: 'released', hold: '1h' })
   ]
   await delayed.release(sent[3]!.id)
   await until(() => states.size === 2)

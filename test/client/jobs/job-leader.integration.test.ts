@@ -108,7 +108,7 @@ t.test('a connection to the old leader that opens late does not keep an abort fr
 t.test('a retry that outlasts the deadline does not fail with the full disk of the attempt before it', async t => {
   const { host, port } = await serveJobs(t, () => ({ errorCode: 0 }))
   const timeoutMs = 1500
-  const cluster = new Cluster(clusterAt({ brokers: `${host}:${port}`, timeoutMs }))
+  const cluster = new Cluster(clusterAt({ brokers: `${host}:${port}`, timeout: timeoutMs }))
   t.teardown(() => cluster.close())
   const outcome = await new JobRequests(cluster, new JobLeader(cluster)).withLeader(async (_, isRetry) => {
     if (!isRetry) throw new BrokerError(ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is full')

@@ -138,7 +138,7 @@ t.test('a field without effect gets one warning, and the message is sent', async
   await client.producer().sendBatch([misspelt, misspelt])
   await client.producer().send({ ...(await read(client, 1))[0]!, topic })
   const twice = { topic, value: 'x', delay: '1h', partition: 0 }
-  await client.delayedProducer().produceDelayed(twice, '1h', { ownId: 'a' })
+  await client.delayedProducer().produceDelayed(twice, '1h', { idempotencyKey: 'a' })
   await client.delayedProducer().produceDelayedAfter({ topic, value: 'x' }, '6M' as '6m')
   t.match(warnings, [
     /field header .* headers/,
@@ -215,7 +215,7 @@ t.test('errors name their topic and hide passwords; settings and options take un
   t.throws(() => new RingMQ({ brokers: 'kafka://user:s3,cret@host:9092' }), {
     message: /"kafka:\/\/\*\*\*@host:9092"/
   })
-  t.doesNotThrow(() => new RingMQ({ brokers: 'host', timeoutMs: '2 minutes' }))
+  t.doesNotThrow(() => new RingMQ({ brokers: 'host', timeout: '2 minutes' }))
   await admin.createTopic({ name: 'kept', config: { 'retention.ms': '7d' } })
   await admin.alterTopic('kept', { 'max.message.bytes': '10MB' })
   t.same((await admin.getTopicInfo('kept')).config, { 'retention.ms': '604800000', 'max.message.bytes': '10000000' })

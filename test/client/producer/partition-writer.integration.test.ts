@@ -85,7 +85,7 @@ async function open (
     const result = partition.append(request.topics[0].partitions[0].records)
     return failure === 'unanswered' ? 'end' : respond(failure === 'deposed' ? deposed : result)
   })
-  const client = new RingMQ({ brokers: `${address.host}:${address.port}`, timeoutMs })
+  const client = new RingMQ({ brokers: `${address.host}:${address.port}`, timeout: timeoutMs })
   t.teardown(async () => await client.close())
   const producer = client.producer(options)
   return { partition, client, send: async value => (await producer.send({ topic: 'orders', value })).offset }

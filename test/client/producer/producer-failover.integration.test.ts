@@ -14,7 +14,7 @@ t.test('while brokers go and come back, each message is stored once, and in orde
   })
   const client = new RingMQ({
     brokers: [...brokers.running.values()].map(({ address }) => address),
-    timeoutMs: 120_000
+    timeout: 120_000
   })
   t.teardown(async () => await client.close())
   const producer = client.producer({ batchBytes: 2000 })

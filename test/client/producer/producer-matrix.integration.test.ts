@@ -70,7 +70,8 @@ const subjects: Readonly<Record<string, Subject>> = {
     takesSignal: true
   },
   delayedQuery: {
-    call: (client, topic, ownId, signal) => client.delayedProducer().query({ topic, ownId }, { signal }),
+    call: (client, topic, ownId, signal) =>
+      client.delayedProducer().query({ topic, idempotencyKey: ownId }, { signal }),
     effects: null,
     outstanding: 'TIMEOUT',
     takesSignal: true
@@ -130,7 +131,7 @@ class Stage {
   }
 
   connect (timeoutMs: Duration = '2m'): RingMQ {
-    const client = new RingMQ({ brokers: this.proxy.address, timeoutMs })
+    const client = new RingMQ({ brokers: this.proxy.address, timeout: timeoutMs })
     this.#t.teardown(async () => await client.close({ timeout: 0 }))
     return client
   }

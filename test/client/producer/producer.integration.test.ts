@@ -345,7 +345,7 @@ t.test('what comes after the end is an error', async t => {
 })
 
 t.test('wrong values are refused in words', async t => {
-  const client = new RingMQ({ brokers: ['127.0.0.1:1'], timeoutMs: 100 })
+  const client = new RingMQ({ brokers: ['127.0.0.1:1'], timeout: 100 })
   t.teardown(async () => await client.close())
   for (const options of [
     { transactionalId: '' },

@@ -77,7 +77,7 @@ for (const [name, open] of Object.entries(reporters)) {
     const seen: string[] = []
     const errors: unknown[] = []
     const consumer = open(error => errors.push(error))
-    const running = consumer.run(slowly(({ value }) => seen.push(String(value))))
+    const running = consumer.forEach(slowly(({ value }) => seen.push(String(value))))
     await until(() => errors.length > 0 && seen.length >= intact.length)
     await consumer.close()
     await running

@@ -55,7 +55,7 @@ for (const [name, fault] of Object.entries(faults)) {
         })
       }))
     )
-    const client = new RingMQ({ brokers: `127.0.0.1:${brokers[0]!.port}`, rack: 'b', timeoutMs: 5000 })
+    const client = new RingMQ({ brokers: `127.0.0.1:${brokers[0]!.port}`, rack: 'b', timeout: 5000 })
     const values: string[] = []
     for await (const { value } of client.reader({ topic: 'orders', onError: error => t.error(error) })) {
       if (values.push(String(value)) === 2) break

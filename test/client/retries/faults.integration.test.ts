@@ -34,7 +34,7 @@ function intercept (t: Test, name: string, decide: (request: any, ask: Ask) => P
 
 t.test('the answer to the commit is lost', async t => {
   const broker = await openBroker(t)
-  const client = new RingMQ({ brokers: broker.address, timeoutMs: 1000 })
+  const client = new RingMQ({ brokers: broker.address, timeout: 1000 })
   t.teardown(async () => await client.close())
   await order(connect(t, broker), ['a', 'b'])
   let [lostCount, asksForOffsets] = [0, false]

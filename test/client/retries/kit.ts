@@ -41,7 +41,7 @@ export function run (
 ): Running {
   const seen: string[] = []
   const end = new AbortController()
-  const running = client.retryingConsumer({ onError: () => {}, ...options }).run(async message => {
+  const running = client.retryingConsumer({ onError: () => {}, ...options }).forEach(async message => {
     seen.push(`${message.value}/${message.attempt}`)
     await work(message)
   }, { signal: end.signal, concurrency })

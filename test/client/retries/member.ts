@@ -11,15 +11,16 @@ const [broker, name] = process.argv.slice(2) as [string, string]
 
 let isFirst = true
 
-await new RingMQ({ brokers: broker }).retryingConsumer({ ...billing, transactionalId: name, onError: () => {} }).run(
-  ({ value, attempt }) => {
-    console.log(`begin ${value}`)
-    // A killed process writes no compile cache, so the next one would compile everything again.
-    if (isFirst) flushCompileCache()
-    isFirst = false
-    if (String(value) === 'poison') process.kill(process.pid, 'SIGKILL')
-    const number = Number(value)
-    if (number % 3 === 0 || (number % 2 === 0 && attempt === 1)) throw new Error(`not ${value}`)
-    console.log(`done ${value}`)
-  }
-)
+await new RingMQ({ brokers: broker }).retryingConsumer({ ...billing, transactionalId: name, onError: () => {} })
+  .forEach(
+    ({ value, attempt }) => {
+      console.log(`begin ${value}`)
+      // A killed process writes no compile cache, so the next one would compile everything again.
+      if (isFirst) flushCompileCache()
+      isFirst = false
+      if (String(value) === 'poison') process.kill(process.pid, 'SIGKILL')
+      const number = Number(value)
+      if (number % 3 === 0 || (number % 2 === 0 && attempt === 1)) throw new Error(`not ${value}`)
+      console.log(`done ${value}`)
+    }
+  )

@@ -8,7 +8,7 @@ const messages = 10_000
 const atOnce = 1000
 
 t.test('a redrive reaches only the group that failed', async t => {
-  const client = new RingMQ({ brokers: (await openBroker(t)).address, timeoutMs: 120_000 })
+  const client = new RingMQ({ brokers: (await openBroker(t)).address, timeout: 120_000 })
   t.teardown(async () => await client.close())
   await client.admin().createTopic({ name: 'orders', partitions: 2 })
   for (let first = 0; first < messages; first += atOnce) {
@@ -21,7 +21,7 @@ t.test('a redrive reaches only the group that failed', async t => {
   let isDown = true
   const stop = new AbortController()
   const running = Object.keys(seen).map(async group => {
-    await client.retryingConsumer({ group, topics: ['orders'], retry: { maxRetries: 0 } }).run(({ value }) => {
+    await client.retryingConsumer({ group, topics: ['orders'], retry: { maxRetries: 0 } }).forEach(({ value }) => {
       if (!isDown) {
         seen[group]!.push(String(value))
         return

@@ -166,7 +166,7 @@ t.test('several messages at once, and those with the same key in their order', a
     )
   }
   t.equal(seen.length, 42)
-  await t.rejects(client.retryingConsumer(billing).run(() => {}, { concurrency: 0 }), { code: 'INVALID_ARGUMENT' })
+  await t.rejects(client.retryingConsumer(billing).forEach(() => {}, { concurrency: 0 }), { code: 'INVALID_ARGUMENT' })
 })
 
 t.test('a slow handler holds up only its own key, and neither later batches nor their retries', async t => {
@@ -264,13 +264,13 @@ t.test('a topic that belongs to somebody else is refused', async t => {
   const raw = await openClient(t, broker)
   await createTopic(raw, 'orders.billing.retry', 1, { 'ringmq.delay': 'true', 'ringmq.retry.of': 'orders/others' })
   const client = connect(t, broker)
-  await t.rejects(client.retryingConsumer(billing).run(() => {}), {
+  await t.rejects(client.retryingConsumer(billing).forEach(() => {}), {
     code: 'INVALID_CONFIG',
     message:
       /^topic orders\.billing\.retry exists, but .*ringmq\.retry\.of is orders\/others instead of orders\/billing;/
   })
   await createTopic(raw, 'orders.mails.dlq')
-  await t.rejects(client.retryingConsumer({ ...billing, group: 'mails' }).run(() => {}), {
+  await t.rejects(client.retryingConsumer({ ...billing, group: 'mails' }).forEach(() => {}), {
     code: 'INVALID_CONFIG',
     message: /ringmq\.retry\.of is not set/
   })

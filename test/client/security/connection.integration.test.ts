@@ -145,7 +145,7 @@ t.test('a message that a throttle time delays beyond the timeout fails as not se
       throttleTimeMs: 60_000,
       topics: [{ name: 'orders', partitions: [{ index: 0, errorCode: 0, baseOffset: produces++ }] }]
     })
-  await using client = new RingMQ({ brokers: `127.0.0.1:${address.port}`, timeoutMs: 1000 })
+  await using client = new RingMQ({ brokers: `127.0.0.1:${address.port}`, timeout: 1000 })
   await client.producer().send({ topic: 'orders', value: '1' })
   await t.rejects(client.producer().send({ topic: 'orders', value: '2' }), {
     code: 'THROTTLING_QUOTA_EXCEEDED',

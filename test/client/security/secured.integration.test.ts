@@ -139,7 +139,7 @@ t.test('retrying-consumer and redrive: a failed message survives revoked rights'
       topics: ['mails'],
       retry: { maxRetries: 1, initialDelay: 1 },
       onError: error => errors.push(error)
-    }).run(({ value }) => {
+    }).forEach(({ value }) => {
       if (isBroken) throw new Error('no mail server')
       handled.push(String(value))
     })
@@ -231,7 +231,7 @@ t.test('a producer that is far over its quota learns why its next message is not
   const login = await stage.addUser('loader')
   await stage.grant('loader', 'producer', { topic: ['bulk'] })
   await stage.admin.setQuotas({ user: 'loader' }, { producer_byte_rate: 1000 })
-  const producer = stage.connect(t, { ...login, timeoutMs: 5000 }).producer()
+  const producer = stage.connect(t, { ...login, timeout: 5000 }).producer()
   await producer.send({ topic: 'bulk', value: Buffer.alloc(500_000) })
   await t.rejects(producer.send({ topic: 'bulk', value: '' }), { code: 'THROTTLING_QUOTA_EXCEEDED' })
   t.match(await stage.admin.getTopicInfo('bulk'), { partitions: [{ end: 1 }] })

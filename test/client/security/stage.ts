@@ -23,7 +23,7 @@ export class Stage {
   }
 
   connect (t: Test, options: Partial<RingMQOptions>): RingMQ {
-    const client = new RingMQ({ brokers: this.address, timeoutMs: '2m', ...options })
+    const client = new RingMQ({ brokers: this.address, timeout: '2m', ...options })
     t.teardown(async () => await client.close())
     return client
   }

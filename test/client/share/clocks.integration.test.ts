@@ -37,7 +37,7 @@ await t.test('with a manual clock', async t => {
     const stage = new Stage(t, broker.address)
     await stage.client.admin().createTopic({ name: stage.name, config: { 'retention.ms': '-1' } })
     await stage.send(['a1'])
-    stage.client.retryingConsumer({ group: stage.name, topics: [stage.name], backOff: '1h' }).run(({ attempt }) => {
+    stage.client.retryingConsumer({ group: stage.name, topics: [stage.name], backOff: '1h' }).forEach(({ attempt }) => {
       if (stage.seen.push(`${attempt}`) === 1) throw new Error('no')
     })
     await t.resolves(stage.saw('2'))
@@ -55,7 +55,7 @@ for (const kind of ['shareConsumer', 'retryingConsumer'] as const) {
     const options = { group: stage.name, topics: [stage.name], retries: 1, backOff: '1ms', onError: () => {} } as const
     const fail = (): Promise<never> => Promise.reject(new Error('no'))
     if (kind === 'shareConsumer') stage.client.shareConsumer(options).run(fail)
-    else stage.client.retryingConsumer(options).run(fail)
+    else stage.client.retryingConsumer(options).forEach(fail)
     await until(async () => (await stage.deadLetters()).length > 0)
     t.match(await stage.deadLetters(), [{ attempts: 2 }])
   })

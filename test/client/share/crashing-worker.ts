@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { RingMQ } from '../../../src/client/index.ts'
 
 const [brokers, name, ms] = process.argv.slice(2) as [string, string, string?]
-const consumer = new RingMQ({ brokers }).shareConsumer({ group: name, topics: [name], orderBy: 'none', maxRetries: 0 })
+const consumer = new RingMQ({ brokers }).shareConsumer({ group: name, topics: [name], orderBy: 'none', retries: 0 })
 await consumer.run(async ({ value }) => {
   if (String(value) === 'hangs') await new Promise(() => {})
   if (ms !== undefined) await sleep(Number(ms))

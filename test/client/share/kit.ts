@@ -40,7 +40,7 @@ export class Stage {
       group: this.name,
       topics: [this.name],
       orderBy: 'key',
-      retryDelay: 1,
+      backOff: 1,
       onError: error => this.errors.push(error),
       ...options
     })

@@ -21,7 +21,7 @@ async function race (t: Test, key: string | null) {
     bytes.includes(letterFenceHeader) && held.length < 2 ? new Promise<void>(resolve => held.push(resolve)) : undefined
   await operator.admin().createTopic({ name: stage.name, partitions: 4 })
   await operator.producer().send({ topic: stage.name, partition: 0, key, value: 'bad' })
-  const consumer = stage.start({ maxRetries: 0 }, failing('bad'))
+  const consumer = stage.start({ retries: 0 }, failing('bad'))
   await until(() => held.length === 1)
   const skipped = operator.admin().skipMessage(stage.name, { topic: stage.name, partition: 0, offset: 0 })
   await until(() => held.length === 2)
@@ -46,6 +46,6 @@ t.test("it arrives between the skip's search and its write, and the message fail
   t.match(await stage.deadLetters(), { length: 1, 0: { error: 'Error: no bad' } })
 
   await stage.client.admin().resetOffsets(stage.name, { to: 'earliest' })
-  stage.start({ maxRetries: 0 }, failing('bad'))
+  stage.start({ retries: 0 }, failing('bad'))
   await until(async () => (await stage.deadLetters()).length === 2, 'the new failure has its own letter')
 })

@@ -92,7 +92,7 @@ test('a dead letter frees its key, is published, and can be redriven', async (t,
     t.teardown(() => unsubscribe(channel, listener))
   }
   await stage.send(['a1', 'a2', 'a3'])
-  const consumer = stage.start({ maxRetries: 1 }, failing('a2'))
+  const consumer = stage.start({ retries: 1 }, failing('a2'))
   await stage.saw('a3/1')
   await consumer.close()
   t.same(stage.seen, ['a1/1', 'a2/1', 'a2/2', 'a3/1'])
@@ -106,7 +106,7 @@ test('a dead letter frees its key, is published, and can be redriven', async (t,
 test('a message stays unfinished while its dead letter cannot be stored', async (t, stage) => {
   const [admin, name] = [stage.client.admin(), `${stage.name}.${stage.name}.dlq`]
   await stage.send(['a1'])
-  stage.start({ maxRetries: 0 }, failing('a2'))
+  stage.start({ retries: 0 }, failing('a2'))
   await stage.saw('a1/1')
   await admin.deleteTopic(name)
   await admin.createTopic({ name })
@@ -130,13 +130,13 @@ test('deployments use up no attempts and leave no locks', async (t, stage) => {
   await stage.send(['a1', 'a2'])
   for (let i = 1; i <= 4; i++) {
     const obeys = i % 2 === 0
-    const consumer = stage.start({ maxRetries: 0, concurrency: 5 }, async (_message, { signal }) => {
+    const consumer = stage.start({ retries: 0, concurrency: 5 }, async (_message, { signal }) => {
       await (obeys ? sleep(hourMs, null, { signal }) : new Promise(() => {}))
     })
     await until(() => stage.seen.length === i)
     await consumer.close(obeys ? {} : { timeout: 0 })
   }
-  stage.start({ maxRetries: 0 })
+  stage.start({ retries: 0 })
   await stage.saw('a2/1')
   t.same(stage.seen, [...Array(5).fill('a1/1'), 'a2/1'])
 })
@@ -180,7 +180,7 @@ test('the list of failing keys says that there are more', async (t, stage) => {
   const topic = stage.name
   const messages = Array.from({ length: 60 }, (_, i) => ({ topic, partition: 0, key: `k${i}`, value: 'x' }))
   await stage.client.producer().sendBatch(messages)
-  stage.start({ retryDelay: '30s' }, failing('x'))
+  stage.start({ backOff: '30s' }, failing('x'))
   await until(() => stage.errors.length >= messages.length)
   t.match(String((await ringmq(['group', 'keys', stage.name, '--broker', broker.address])).stdout), /and \d+ more/)
 })
@@ -234,7 +234,7 @@ test('crashes count only against a message that was processed alone', async (t, 
   }
   await stage.send(['d1'])
   let [running, runningMax] = [0, 0]
-  stage.start({ orderBy: 'none', isolation: 'read-uncommitted', maxRetries: 0, concurrency: 9 }, async () => {
+  stage.start({ orderBy: 'none', isolation: 'read-uncommitted', retries: 0, concurrency: 9 }, async () => {
     runningMax = Math.max(runningMax, ++running)
     await sleep(50)
     running--
@@ -249,7 +249,7 @@ test('one lock that has ended does not fail the acknowledgements beside it', asy
   await stage.lockFor(hourMs)
   await stage.send(['a1', 'b1', 'c1', 'a2', 'c2'])
   const released = Promise.withResolvers<void>()
-  stage.start({ concurrency: 3, retryDelay: '30s' }, () => released.promise)
+  stage.start({ concurrency: 3, backOff: '30s' }, () => released.promise)
   await stage.saw('a1/1', 'b1/1', 'c1/1')
   await releaseSecond(t, stage)
   released.resolve()
@@ -263,7 +263,7 @@ t.test('a lock that cannot be renewed aborts its handler, and the message waits 
   const stage = new Stage(t, proxy.address)
   await stage.lockFor(3000)
   await stage.send(['a1', 'a2'])
-  stage.start({ maxRetries: 0, concurrency: 5 }, async (_message, { signal, abandoned }) => {
+  stage.start({ retries: 0, concurrency: 5 }, async (_message, { signal, abandoned }) => {
     if (stage.seen.length > 1) return
     proxy.goSilent()
     await once(abandoned, 'abort')

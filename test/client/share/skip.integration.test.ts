@@ -23,7 +23,7 @@ async function openStage (t: Test, ...values: string[]) {
 
 t.test('concurrent skips make one dead letter, and a redriven letter can be skipped again', async t => {
   const { stage, admin, skip } = await openStage(t, 'a1', 'a2')
-  stage.start({ retryDelay: 100 }, failing('a1'))
+  stage.start({ backOff: 100 }, failing('a1'))
   await stage.saw('a1/2')
   await t.rejects(skip(1), { code: 'INVALID_RECORD_STATE', message: /not the first .* at offset 0$/ })
   const results = await Promise.allSettled([skip(0), skip(0), skip(0)])
@@ -71,7 +71,7 @@ t.test('a silent hung handler raises the alert at a new leader, and its late fai
   const { stage, admin, skip } = await openStage(t, 'a1')
   await stage.lockFor(hourMs)
   const hang = Promise.withResolvers<void>()
-  stage.start({ maxRetries: 0 }, async ({ offset }) => offset === 0 && await hang.promise)
+  stage.start({ retries: 0 }, async ({ offset }) => offset === 0 && await hang.promise)
   await stage.saw('a1/1')
   const { leader } = (await admin.getTopicInfo(stage.name)).partitions[0]!
   const { name } = (await brokers.status(0)).brokers.find(({ nodeId }) => nodeId === leader)!

@@ -49,7 +49,7 @@ for (const concurrency of [1, 4]) {
   t.test(`with ${concurrency} handlers, a busy key and the retries at all leaders advance`, async t => {
     const stage = await openStage(t, 6, 12)
     await stage.send(['healthy'])
-    const consumer = stage.start({ concurrency, retryDelay: 0 }, async ({ value }) => {
+    const consumer = stage.start({ concurrency, backOff: 0 }, async ({ value }) => {
       if (String(value) === 'healthy') return await stage.send(['healthy'])
       await sleep(10)
       throw new Error('timed out')

@@ -47,7 +47,7 @@ test('a timeout fails the attempt, and a dead letter claims no time of a first f
   for (const timeout of [0, -1, 'soon']) t.throws(() => stage.start({ timeout } as never), { code: 'INVALID_ARGUMENT' })
   await stage.send(['a1', 'a2'])
   stage.start(
-    { timeout: '20ms', maxRetries: 1 },
+    { timeout: '20ms', retries: 1 },
     ({ offset }, { signal }) => offset === 0 && sleep(hourMs, 0, { signal })
   )
   await stage.saw('a2/1')
@@ -93,7 +93,7 @@ test('the wait for a deserializer does not count against the timeout', async (t,
 test('deleted messages are reported although none is left to fetch', async (t, stage) => {
   const admin = stage.client.admin()
   await stage.send(['a1', 'b1', 'a2'])
-  stage.start({ retryDelay: '30s' }, failing('a1'))
+  stage.start({ backOff: '30s' }, failing('a1'))
   await stage.saw('b1/1')
   await until(async () => await lagOf(stage) === 2)
   await admin.deleteRecords(stage.name, { 0: 3 })
@@ -120,7 +120,7 @@ test('a stopped group has the right lag after a deletion, and learns of its loss
 
 test('a group gets what was redriven while it was stopped, but not what a deleted group left', async (t, stage) => {
   await stage.send(['a1', 'a2'])
-  const first = stage.start({ maxRetries: 0 }, failing('a1'))
+  const first = stage.start({ retries: 0 }, failing('a1'))
   await stage.saw('a2/1')
   await first.close()
   t.match(await stage.deadLetters(), [{ firstFailure: Date }])
@@ -141,7 +141,7 @@ test('a group gets what was redriven while it was stopped, but not what a delete
 
 test('a new group gets a redriven letter whose original is gone', async (t, stage) => {
   await stage.send(['a1', 'a2'])
-  const first = stage.start({ maxRetries: 0 }, failing('a1'))
+  const first = stage.start({ retries: 0 }, failing('a1'))
   await stage.saw('a2/1')
   await first.close()
   await stage.client.admin().deleteGroup(stage.name)

@@ -121,7 +121,7 @@ t.test('a table waits for open transactions, shows only committed ones, and gets
 
 t.test('calls that an open transaction holds up time out, and a write says that it is stored', async t => {
   await createCompacted(client, 'held')
-  await using hasty = new RingMQ({ brokers: [broker.address], timeoutMs: 1000 })
+  await using hasty = new RingMQ({ brokers: [broker.address], timeout: 1000 })
   const { table } = await loaded(hasty, 'held')
   const end = await writeUndecided(client, 'held', 'open')
   await Promise.all([

@@ -113,7 +113,7 @@ t.test('connections, and requests that are sent again', async t => {
   t.match(opened[0], { address })
   t.same(closed, opened.map(({ address }) => ({ address, error: undefined })))
   const [nowhere] = await closedAddresses(1)
-  const lost = new RingMQ({ brokers: `127.0.0.1:${nowhere!.port}`, timeoutMs: 300 })
+  const lost = new RingMQ({ brokers: `127.0.0.1:${nowhere!.port}`, timeout: 300 })
   await t.rejects(lost.producer().send({ topic: 'numbers', value: '1' }), { code: 'ECONNREFUSED' })
   await lost.close()
   t.match(closed.at(-1), { address: `127.0.0.1:${nowhere!.port}`, error: { code: 'ECONNREFUSED' } })

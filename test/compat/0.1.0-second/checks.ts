@@ -56,7 +56,7 @@ export const atOnce: Checks<Handles> = {
 
   async 'delayed messages are found by their own ids' (t, { sdk, prefix, handles }) {
     const [delayed, topic] = [sdk.delayedProducer(), `${prefix}-reminders`]
-    t.match(await delayed.query({ topic, ownId: 'own-far' }), { id: handles.pending['far'], state: 'waiting' })
+    t.match(await delayed.query({ topic, idempotencyKey: 'own-far' }), { id: handles.pending['far'], state: 'waiting' })
     const listed = await Array.fromAsync(delayed.list({ topic }), ({ ownId }) => ownId)
     t.same(listed.sort(), ['own-far', 'own-rescheduled', 'own-waiting'])
   },
@@ -139,7 +139,7 @@ export const twoDaysLater: Checks<Handles> = {
     const done = new AbortController()
     const consumer =
       sdk.retryingConsumer({ group: `${prefix}-printing`, topics: [`${prefix}-invoices`], retry: retryPolicy })
-    await consumer.run(({ value, attempt }) => {
+    await consumer.forEach(({ value, attempt }) => {
       t.same([String(value), attempt], ['retried', 2])
       done.abort()
     }, { signal: done.signal })

@@ -94,10 +94,10 @@ export const messagesAtOnce: Checks<MessageHandles> = {
 
   async 'messages keep their conditions, and a held one is released' (t, { sdk, prefix }) {
     const [delayed, topic] = [sdk.delayedProducer(), `${prefix}-chains`]
-    t.hasStrict(await delayed.query({ topic, ownId: 'reminder' }), { state: 'held', priority: 3, afterReleaseMs: 1 })
-    t.hasStrict(await delayed.query({ topic, ownId: 'welcome' }), { state: 'waiting', releases: 'reminder' })
-    t.hasStrict(await delayed.query({ topic, ownId: 'paid' }), { state: 'waiting', cancels: 'unpaid' })
-    await delayed.release({ topic, ownId: 'held' })
+    t.hasStrict(await delayed.query({ topic, idempotencyKey: 'reminder' }), { state: 'held', priority: 3, afterReleaseMs: 1 })
+    t.hasStrict(await delayed.query({ topic, idempotencyKey: 'welcome' }), { state: 'waiting', releases: 'reminder' })
+    t.hasStrict(await delayed.query({ topic, idempotencyKey: 'paid' }), { state: 'waiting', cancels: 'unpaid' })
+    await delayed.release({ topic, idempotencyKey: 'held' })
     await arrive(t, sdk, topic, ['held'])
   },
 

@@ -73,7 +73,7 @@ export async function install (t: Test, brokers: number, security?: SecurityFold
       for (const { exit } of stops) t.equal(exit.code, 0, 'the broker stops cleanly')
     },
     async connect (version = { client, library }) {
-      const options = { brokers: cluster.addresses, timeoutMs: 120_000, ...security?.login() }
+      const options = { brokers: cluster.addresses, timeout: 120_000, ...security?.login() }
       const raw = new ClusterClient({ addresses: cluster.addresses, answerMs: 60_000, connect })
       const [sdk, jobs] = [new version.client.RingMQ(options), new version.library.BrokerStorage(options)]
       await jobs.open()

@@ -233,7 +233,7 @@ t.test('a search covers each offset once, in either order', async t => {
   )
   t.equal((await api('GET /topics/many/messages/export')).text.split('\n').length, all.length + 1)
   const topic = await ok('GET /topics/many')
-  t.match(topic, { messages: 3000, bytes: Number, partitions: { length: 3 } })
+  t.match(topic, { offsets: 3000, bytes: Number, partitions: { length: 3 } })
   t.match(topic.settings.find(({ name }: any) => name === 'retention.ms'), { value: '604800000', source: 'topic' })
   await until(async () => {
     await ok('POST /topics/curl/messages', 'more')
@@ -336,12 +336,12 @@ t.test('delayed messages are listed in pages, rescheduled and cancelled', async 
   }
   t.same(listed.toSorted(), ids.toSorted())
   t.match((await ok('GET /delayed')).items, [{ topic: 'later', pending: 20, nextDueMs: at }])
-  await ok('POST /topics/later/messages?delay=30m&ownId=a%2Fb', 'own')
-  t.hasStrict(await ok('GET /topics/later/delayed/own:a%2Fb?truncate=2'), {
+  await ok('POST /topics/later/messages?delay=30m&delayName=a%2Fb', 'own')
+  t.hasStrict(await ok('GET /topics/later/delayed/name:a%2Fb?truncate=2'), {
     key: null,
     value: { text: 'ow', size: 3, truncated: true }
   })
-  t.match(await ok('DELETE /topics/later/delayed/own:a%2Fb'), { state: 'cancelled' })
+  t.match(await ok('DELETE /topics/later/delayed/name:a%2Fb'), { state: 'cancelled' })
   await ok(`PATCH /topics/later/delayed/${ids[0]}`, { delay: 0 })
   await until(async () => (await ok(`GET /topics/later/delayed/${ids[0]}`)).state === 'delivered')
   t.match((await ok(`GET /topics/later/delayed/${ids[0]}`)).history.at(-1), /^delivered at/)
@@ -368,20 +368,20 @@ t.test('a truncation refuses a recent time in place of an offset', async t => {
 t.test('a held message is replaced and released, and releases the next of its chain', async t => {
   await ok('POST /topics', { name: 'chain', partitions: 3 })
   const messages = [
-    { value: 'old', ownId: 'a', hold: '1h', release: 'b', partitionBy: 'order' },
-    { value: 'last', ownId: 'b', hold: '1h', delay: '1d', priority: 5, partitionBy: 'order' }
+    { value: 'old', delayName: 'a', hold: '1h', release: 'b', partitionBy: 'order' },
+    { value: 'last', delayName: 'b', hold: '1h', delay: '1d', priority: 5, partitionBy: 'order' }
   ]
   const [old, last] = (await ok('POST /topics/chain/messages/batch', { messages })).results.map(({ id }: any) => id)
-  await ok('POST /topics/chain/messages?ownId=a&replace=true&hold=1h&release=b&partitionBy=order', 'new')
+  await ok('POST /topics/chain/messages?delayName=a&replace=true&hold=1h&release=b&partitionBy=order', 'new')
   t.match(await ok(`GET /topics/chain/delayed/${old}`), { state: 'replaced' })
   t.match((await ok('GET /topics/chain/delayed')).items, [
-    { state: 'held', ownId: 'b', priority: 5, afterReleaseMs: 86_400_000 },
-    { state: 'held', ownId: 'a', releases: 'b' }
+    { state: 'held', delayName: 'b', priority: 5, afterReleaseMs: 86_400_000 },
+    { state: 'held', delayName: 'a', releases: 'b' }
   ])
   t.equal((await api(`POST /topics/chain/delayed/${old}/release`)).status, 409)
-  t.match(await ok('POST /topics/chain/delayed/own:a/release?partitionBy=order'), { state: 'waiting' })
+  t.match(await ok('POST /topics/chain/delayed/name:a/release?partitionBy=order'), { state: 'waiting' })
   await until(async () => (await ok(`GET /topics/chain/delayed/${last}`)).state === 'waiting')
-  for (const query of ['priority=1', 'hold=1h', 'cancel=a&partition=0', 'ownId=a&release=b']) {
+  for (const query of ['priority=1', 'hold=1h', 'cancel=a&partition=0', 'delayName=a&release=b']) {
     t.equal((await api(`POST /topics/chain/messages?${query}`, 'x')).status, 400, query)
   }
 })
@@ -441,7 +441,7 @@ t.test('a key gets a hold, and a rate that outlasts a script that sets other lim
 t.test('a flow runs within limits, and its results are read', async t => {
   await ok('PUT /tubes/resize/limits', { keyConcurrency: 1 })
   const children = ['cat', 'dog'].map(body => ({ tube: 'resize', body, key: 'anna' }))
-  const flow = { tube: 'zip', body: { json: { album: 7 } }, keep: '1h', ownId: 'album-7', children }
+  const flow = { tube: 'zip', body: { json: { album: 7 } }, keep: '1h', idempotencyKey: 'album-7', children }
   const { id } = await ok('POST /flows', flow)
   t.same(await ok('POST /flows', flow), { id, isNew: false })
   t.match(
@@ -488,9 +488,9 @@ t.test('a flow runs within limits, and its results are read', async t => {
 })
 
 t.test('a job is found and cancelled, and its worker is told', async t => {
-  const byKey = `/tubes/films/own-ids/${segmentOf(nasty)}`
+  const byKey = `/tubes/films/idempotency-keys/${segmentOf(nasty)}`
   for (const keep of ['0', '1h']) {
-    const { id } = await ok(`POST /tubes/films/jobs?keep=${keep}&ownId=${encodeURIComponent(nasty)}`, 'cut')
+    const { id } = await ok(`POST /tubes/films/jobs?keep=${keep}&idempotencyKey=${encodeURIComponent(nasty)}`, 'cut')
     const { items: [{ token }] } = await ok('POST /tubes/films/reserve')
     t.match((await api(`POST /jobs/${id}/delete`)).json, { status: 409, detail: `POST /jobs/${id}/cancel` })
     t.same([await ok(`GET ${byKey}`), await ok(`POST ${byKey}/cancel`)], [{ id }, { id }])
@@ -517,7 +517,7 @@ t.test('jobs are paused, debounced and searched, and keep a stack trace', async 
   const { items: [{ id, token }] } = await ok('POST /tubes/index/reserve')
   await ok(`POST /jobs/${id}/bury?token=${token}&error=broken`, '€'.repeat(9000))
   t.equal((await ok(`GET /jobs/${id}`)).stack, '€'.repeat(1365))
-  for (const query of ['debounceId=a&ownId=a', 'keepFailed=0']) {
+  for (const query of ['debounceId=a&idempotencyKey=a', 'keepFailed=0']) {
     t.equal((await api(`POST /tubes/index/jobs?${query}`, 'x')).status, 400, query)
   }
 

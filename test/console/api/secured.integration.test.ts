@@ -24,7 +24,7 @@ t.test('a user gets what the ACLs allow, and learns which right is missing', asy
 
   const user = apiOf(address, { ca: folder.ca, auth: 'a/b:a long password' })
   await until(async () => (await user('POST /topics/orders/messages', 'x')).status === 200)
-  t.match((await user('GET /topics')).json, { items: [{ name: 'orders', messages: 1, bytes: null }], total: 1 })
+  t.match((await user('GET /topics')).json, { items: [{ name: 'orders', offsets: 1, bytes: null }], total: 1 })
   const denials = {
     'GET /topics/orders/messages': 'Read Topic orders',
     'GET /topics/secret/messages/tail': 'Read Topic secret',
@@ -36,8 +36,8 @@ t.test('a user gets what the ACLs allow, and learns which right is missing', asy
     'POST /tubes/mail/pause': 'Alter Topic :tube:mail',
     'POST /tubes/mail/resume': 'Alter Topic :tube:mail',
     'GET /tubes/mail/search?text=a': 'Read Topic :tube:mail',
-    'GET /tubes/mail/own-ids/a': 'Describe Topic :tube:mail',
-    'POST /tubes/mail/own-ids/a/cancel': 'Delete Topic :tube:mail',
+    'GET /tubes/mail/idempotency-keys/a': 'Describe Topic :tube:mail',
+    'POST /tubes/mail/idempotency-keys/a/cancel': 'Delete Topic :tube:mail',
     'GET /brokers': 'Describe Cluster kafka-cluster',
     'GET /users': 'Describe Cluster kafka-cluster'
   }
@@ -52,7 +52,7 @@ t.test('a user gets what the ACLs allow, and learns which right is missing', asy
 })
 
 t.test('cancelling a job needs Delete on its tube', async t => {
-  const { id } = await ok('POST /tubes/films/jobs?ownId=cut', 'x')
+  const { id } = await ok('POST /tubes/films/jobs?idempotencyKey=cut', 'x')
   await ok('PUT /users/editor', { password: 'a long password' })
   const user = apiOf(address, { ca: folder.ca, auth: 'editor:a long password' })
   const right = { principal: 'User:editor', resourceType: 'Topic', resourceName: ':tube:films' }
@@ -64,7 +64,7 @@ t.test('cancelling a job needs Delete on its tube', async t => {
   t.has(await ok(`GET /jobs/${id}`), { state: 'ready' })
   await ok('DELETE /acls?principal=User:editor')
   await ok('POST /acls', { acls: [{ ...right, operation: 'Delete' }] })
-  await until(async () => (await user('POST /tubes/films/own-ids/cut/cancel')).status === 200)
+  await until(async () => (await user('POST /tubes/films/idempotency-keys/cut/cancel')).status === 200)
   t.equal((await api(`GET /jobs/${id}`)).status, 404)
 })
 

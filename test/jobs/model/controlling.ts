@@ -2,7 +2,7 @@
 import type { Client } from './client.ts'
 import { type Call, shown } from './history.ts'
 import type { Limits, Plan } from './model.ts'
-import { described, uniqueIds } from './plans.ts'
+import { described, idempotencyKeys } from './plans.ts'
 
 export async function put (client: Client, plan = client.program.plans.job(client.dice)): Promise<void> {
   const { queue, dice, program: { plans } } = client
@@ -54,14 +54,14 @@ export const cancel = (client: Client, id = client.anyId()): Promise<boolean | u
   )
 
 export async function cancelByKey (client: Client, topic = client.anyTopic()): Promise<void> {
-  const uniqueId = client.dice.pick(uniqueIds)
+  const idempotencyKey = client.dice.pick(idempotencyKeys)
   await client.call(
     'changes',
-    `cancelByKey ${topic} ${uniqueId}`,
-    async () => await client.queue.cancel({ topic: client.real(topic), uniqueId }),
+    `cancelByKey ${topic} ${idempotencyKey}`,
+    async () => await client.queue.cancel({ topic: client.real(topic), idempotencyKey }),
     (model, _, call) => model.cancel(model.labelled(model.recall(call.start)), true)
   )
-  client.lookedFirst(model => model.holderOf(topic, uniqueId)?.label ?? 'none')
+  client.lookedFirst(model => model.holderOf(topic, idempotencyKey)?.label ?? 'none')
 }
 
 /**

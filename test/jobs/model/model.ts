@@ -16,7 +16,7 @@ export interface Plan {
   /** Whether its TTR is {@link briefTtrMs}. Any other outlasts the program. */
   readonly isBrief?: boolean
   readonly key?: string
-  readonly uniqueId?: string
+  readonly idempotencyKey?: string
   readonly debounceId?: string
   readonly policy?: 'fail' | 'run'
   readonly children: readonly Plan[]
@@ -173,7 +173,7 @@ export class Model {
     ) {
       return { id: this.idOf(Object.assign(this.insert(undebounced), { state: 'cancelled' }), seenId), isNew: true }
     }
-    const holder = this.holderOf(plan.topic, plan.uniqueId)
+    const holder = this.holderOf(plan.topic, plan.idempotencyKey)
     return { id: this.idOf(holder ?? this.insert(plan), seenId), isNew: holder === undefined }
   }
 
@@ -364,11 +364,11 @@ export class Model {
     return this.jobs.find(job => job.label === label && this.#exists(job))
   }
 
-  holderOf (topic: string, uniqueId: string | undefined): Job | undefined {
-    return uniqueId === undefined
+  holderOf (topic: string, idempotencyKey: string | undefined): Job | undefined {
+    return idempotencyKey === undefined
       ? undefined
       : this.jobs.find(job =>
-        job.plan.topic === topic && job.plan.uniqueId === uniqueId && job.state !== 'cancelled' && this.#exists(job)
+        job.plan.topic === topic && job.plan.idempotencyKey === idempotencyKey && job.state !== 'cancelled' && this.#exists(job)
       )
   }
 

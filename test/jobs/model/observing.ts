@@ -1,8 +1,8 @@
 /** The calls that only read. */
-import type { JobState, JobStatus, JobInfo, TaskRun } from '../../../src/jobs/index.ts'
+import type { JobState, JobStatus, JobInfo, JobContext } from '../../../src/jobs/index.ts'
 import type { Client } from './client.ts'
 import { countedStates, type Job, type Model, type Named, type Status } from './model.ts'
-import { nameIn, uniqueIds } from './plans.ts'
+import { nameIn, idempotencyKeys } from './plans.ts'
 
 const statusOf = ({ state, result, isResultDropped, error }: JobStatus<unknown, unknown>): Status => ({
   state,
@@ -57,7 +57,7 @@ export const peek = (client: Client, id = client.anyId()): Promise<unknown> =>
   }, model => model.peek(model.find(id)))
 
 /** A handler that has lost its job may get an error instead of an empty list. */
-export const children = (client: Client, id = client.anyId(), run?: TaskRun): Promise<unknown> =>
+export const children = (client: Client, id = client.anyId(), run?: JobContext): Promise<unknown> =>
   client.call(
     'reads',
     `children #${id}`,
@@ -110,14 +110,14 @@ export async function search (client: Client, topic = client.anyTopic()): Promis
 export const findId = (
   client: Client,
   topic = client.anyTopic(),
-  uniqueId = client.dice.pick(uniqueIds)
+  idempotencyKey = client.dice.pick(idempotencyKeys)
 ): Promise<unknown> =>
   client.call(
     'reads',
-    `findId ${topic} ${uniqueId}`,
-    async () => await client.queue.findId(client.real(topic), uniqueId) ?? -1,
+    `findId ${topic} ${idempotencyKey}`,
+    async () => await client.queue.findId(client.real(topic), idempotencyKey) ?? -1,
     (model, seen) => {
-      const job = model.holderOf(topic, uniqueId)
+      const job = model.holderOf(topic, idempotencyKey)
       return job === undefined ? -1 : model.idOf(job, Math.max(0, seen ?? 0))
     }
   )

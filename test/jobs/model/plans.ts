@@ -4,7 +4,7 @@ import type { Dice } from './dice.ts'
 import { briefTtrMs, type Delay, type Limits, type Plan } from './model.ts'
 
 export const delays = { none: 0, short: '5ms', long: '1h' } as const
-export const uniqueIds = ['u1', 'u2']
+export const idempotencyKeys = ['u1', 'u2']
 /** Each reservation that may expire triples the states that the checker must consider. */
 const briefJobsMax = 3
 
@@ -110,7 +110,7 @@ export class Plans {
   }
 
   #maybeUnique (dice: Dice, plan: Plan): Plan {
-    return dice.chance(this.#odds.unique) ? { ...plan, uniqueId: dice.pick(uniqueIds) } : plan
+    return dice.chance(this.#odds.unique) ? { ...plan, idempotencyKey: dice.pick(idempotencyKeys) } : plan
   }
 }
 
@@ -118,7 +118,7 @@ export class Plans {
 export const nameIn = (bytes: unknown): string => JSON.parse(String(bytes))
 
 export const described = (
-  { name, topic, priority, delay, isKept, isBrief, key, uniqueId, debounceId, policy, children }: Plan
+  { name, topic, priority, delay, isKept, isBrief, key, idempotencyKey, debounceId, policy, children }: Plan
 ): string =>
   [
     `${name}@${topic}`,
@@ -127,6 +127,6 @@ export const described = (
     isKept && 'keep',
     isBrief === true && 'brief',
     key,
-    uniqueId ?? debounceId,
+    idempotencyKey ?? debounceId,
     children.length > 0 && `${policy}[${children.map(described).join(', ')}]`
   ].filter(Boolean).join(' ')

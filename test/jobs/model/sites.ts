@@ -167,7 +167,7 @@ const brokers: Start = async (scope, { BrokerStorage, JobQueue }, root) => {
     each: index => ({ env: { RINGMQ_ADVERTISED_PORT: String(proxies[index]!.port) } })
   })
   scope.teardown(async () => await cluster.close())
-  const options = { brokers: proxies.map(({ port }) => `127.0.0.1:${port}`), timeoutMs: 60_000 }
+  const options = { brokers: proxies.map(({ port }) => `127.0.0.1:${port}`), timeout: 60_000 }
   await scope.use(new JobQueue({ storage: new BrokerStorage(options) })).start()
   let clients = 0
   return {
@@ -180,7 +180,7 @@ const brokers: Start = async (scope, { BrokerStorage, JobQueue }, root) => {
       const clientId = `queue-${++clients}`
       links.set(clientId, link)
       scope.teardown(() => links.delete(clientId))
-      return new BrokerStorage({ ...options, clientId, ...isFull && { timeoutMs: refusalMs } })
+      return new BrokerStorage({ ...options, clientId, ...isFull && { timeout: refusalMs } })
     },
     // Brokers refuse jobs below 64 MiB, and measure the space once a second.
     squeeze: async () => {

@@ -1,7 +1,7 @@
 /** The calls of workers, which either reserve jobs by hand or run a task. */
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { RingMQError, TaskRun } from '../../../src/jobs/index.ts'
+import type { RingMQError, JobContext } from '../../../src/jobs/index.ts'
 import type { Client, Held } from './client.ts'
 import { cancel, deleteById, put } from './controlling.ts'
 import { type Call, shown } from './history.ts'
@@ -91,7 +91,7 @@ export async function runTask (client: Client, topic = client.anyTopic(), stopsA
   let end: Call | undefined
   let mayGiveUp = false
   let handling: Promise<string> | undefined
-  const handle = async (run: TaskRun): Promise<string> => {
+  const handle = async (run: JobContext): Promise<string> => {
     history.end(claim, 'certain', [claimedOf(run.job)])
     client.process.noteSeen(run.job, token)
     count('handler')
@@ -123,7 +123,7 @@ export async function runTask (client: Client, topic = client.anyTopic(), stopsA
   const timer = setTimeout(stopping.resolve, idleMs)
   if (!stopsAtOnce) await stopping.promise
   clearTimeout(timer)
-  await task.stop()
+  await task.close()
   await handling?.catch(() => {})
   if (end === undefined) history.end(claim, 'none', 'no job')
   else history.end(end, mayGiveUp ? client.program.effectOfFailure : 'certain', 'ok')
@@ -132,7 +132,7 @@ export async function runTask (client: Client, topic = client.anyTopic(), stopsA
 /** Stops a task while its claim is in flight, so that it gives the job back. */
 export const stopTask = (client: Client): Promise<void> => runTask(client, client.anyTopic(), true)
 
-async function actAsHandler (client: Client, run: TaskRun, token: string): Promise<void> {
+async function actAsHandler (client: Client, run: JobContext, token: string): Promise<void> {
   const { dice } = client
   const { job: { id, ttrMs }, signal } = run
   await children(client, client.learn(id), run)

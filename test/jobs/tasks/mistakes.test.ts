@@ -1,7 +1,7 @@
 // own process: it expects warnings, some of which a process gives only once
 /** What a task does with faulty callbacks, invalid options, unusual endings and values that JSON changes. */
 import t, { type Test } from 'tap'
-import { JobQueue, MemoryStorage, Task, type TaskContext, type TaskDefinition } from '../../../src/jobs/index.ts'
+import { JobQueue, MemoryStorage, Task, type JobContext, type TaskOptions } from '../../../src/jobs/index.ts'
 import { until } from '../../support/until.ts'
 import { VirtualClock } from '../virtual-clock.ts'
 
@@ -11,7 +11,7 @@ function fail (): never {
   throw new Error('oops')
 }
 
-async function open (t: Test, options: Partial<TaskDefinition<unknown>>) {
+async function open (t: Test, options: Partial<TaskOptions<unknown>>) {
   const clock = new VirtualClock()
   const storage = new MemoryStorage({ clock })
   const queue = await new JobQueue({ storage }).start()
@@ -59,7 +59,7 @@ t.test('a closing queue waits for onGiveUp, which can still use it', async t => 
 })
 
 t.test('only a stored completion or failure causes an event', async t => {
-  const endings: Record<string, (context: TaskContext) => unknown> = {
+  const endings: Record<string, (context: JobContext) => unknown> = {
     postponed: ({ postpone }) => postpone('1h'),
     cancelled: ({ job }) => queue.cancel(job.id),
     'cancelled elsewhere': ({ job }) => storage.cancel(job.id),
@@ -122,7 +122,7 @@ t.test('a backOff function that hangs holds up neither its job nor the end of th
   const { task, errors, events } = await open(t, {
     backOff,
     timeout: '1ms',
-    handler: (_, { signal }) => new Promise((_resolve, reject) => signal.addEventListener('abort', reject))
+    handler: (_, { cutoff }) => new Promise((_resolve, reject) => cutoff.addEventListener('abort', reject))
   })
   await task.put(1, { ttr: '4s' })
   task.start()

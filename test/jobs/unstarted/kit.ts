@@ -21,7 +21,7 @@ export async function recoverFromKill (queue: JobQueue, topic = 'rated'): Promis
   const task = new Task(queue, { topic, concurrency, handler: (_, { job }) => attempts.set(job.id, job.attempts) })
   task.start()
   await until(async () => Object.values(await queue.stats(topic)).every(count => count === 0))
-  await task.stop()
+  await task.close()
   await put(rate, '1h')
   const unused = await queue.reserveBatch(topic, rate, { timeout: 0 })
   return attempts.values().reduce((left, count) => left - count, rate - unused.length)

@@ -143,11 +143,11 @@ t.test('a stop refunds the rate of a job only if its handler has not started', a
   const options = { topic: 'a', handler: () => new Promise(() => starts++), onError: () => {} }
   const [early, late] = [new Task(queue, options), new Task(queue, options)]
   await new Promise(resolve => {
-    duringClaim(storage, () => resolve(early.stop()))
+    duringClaim(storage, () => resolve(early.close()))
     early.start()
   })
   late.start()
   await until(() => starts === 1)
-  await late.stop({ timeout: 0 })
+  await late.close({ timeout: 0 })
   t.same((await queue.reserveBatch('a', 2, { timeout: 0 })).map(job => job.attempts), [1])
 })

@@ -121,7 +121,7 @@ t.test('delayed messages that wait after the last readable one are no lag', asyn
   const [client, admin] = [await openClient(t, broker), adminOf(t, broker)]
   await createTopic(client, 'orders')
   await append(client, 'orders', 0, batchOf(['a', 'b']))
-  await using sdk = new RingMQ({ brokers: broker.address, timeoutMs: '1m' })
+  await using sdk = new RingMQ({ brokers: broker.address, timeout: '1m' })
   for (const value of ['c', 'd', 'e']) await sdk.producer().send({ topic: 'orders', value, delay: '1h' })
   await admin.commit('behind', [{ topic: 'orders', partition: 0, offset: 1 }])
   await admin.commit('current', [{ topic: 'orders', partition: 0, offset: 2 }])

@@ -112,7 +112,7 @@ export async function openTeams (t: Test) {
   // The scene has two messages, and the group has read one. The other and this one become dead letters.
   await asBlue(`POST /topics/${blue}/messages?partition=0&key=k`, 'secret')
   const consumer = sdk.retryingConsumer({ group: blue, topics: [blue], retry: { maxRetries: 0 }, onError: () => {} })
-  const running = consumer.run(() => {
+  const running = consumer.forEach(() => {
     throw new Error('secret')
   })
   await until(async () => (await asBlue(`GET /groups/${blue}`)).partitions[0]?.committed === 3)

@@ -24,7 +24,7 @@ export async function changePending (send: Send, { scene: { admin }, asBlue }: T
     const offset = Math.max(...topics[0]!.partitions[0]!.messages.map(one => one.offset))
     return { topics: topicsWith({ index, messages: [{ offset, dueMs: Date.now() + 7_200_000 }] }) }
   }
-  const { partition } = await asBlue(`POST /topics/${blue}/messages?delay=1h&hold=1h&ownId=held`, 'secret')
+  const { partition } = await asBlue(`POST /topics/${blue}/messages?delay=1h&hold=1h&delayName=held`, 'secret')
   const delayed = await newest(apis.delayedList, partition)
   for (const api of [apis.delayedRelease, apis.delayedReschedule, apis.delayedCancel]) await send(api, 0, delayed)
   for (const api of [apis.halfCommit, apis.halfRollback]) {

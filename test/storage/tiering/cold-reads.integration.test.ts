@@ -192,7 +192,7 @@ t.test('one thread', async t => {
       '--broker',
       broker.address
     ]
-    const impatient = new RingMQ({ brokers: broker.address, timeoutMs: 4000 })
+    const impatient = new RingMQ({ brokers: broker.address, timeout: 4000 })
     t.teardown(() => impatient.close())
     t.match((await runHere(t, args)).stderr, message)
     const { promise: reported, resolve: onError } = Promise.withResolvers<unknown>()

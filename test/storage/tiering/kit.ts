@@ -12,7 +12,7 @@ import { until } from '../../support/until.ts'
 export const tiered = { 'remote.storage.enable': 'true', 'segment.bytes': '65536', 'local.retention.bytes': '1' }
 
 export function connect (t: Teardowns, brokers: string | string[]): RingMQ {
-  const client = new RingMQ({ brokers, timeoutMs: '1m' })
+  const client = new RingMQ({ brokers, timeout: '1m' })
   t.teardown(async () => await client.close())
   return client
 }

@@ -87,7 +87,7 @@ t.test('limits take units, retry topics are tiered too, and turning tiering off 
   await alter('remote.storage.enable=True', 'local.retention.ms=1.5h', 'local.retention.bytes=64MiB')
   await using client = new sdk.RingMQ({ brokers: broker.address })
   await new Promise((resolve, reject) => {
-    client.retryingConsumer({ group: 'g', topics: ['events'] }).run(resolve).catch(reject)
+    client.retryingConsumer({ group: 'g', topics: ['events'] }).forEach(resolve).catch(reject)
   })
   for (const topic of ['events', 'events.g.retry', 'events.g.dlq']) {
     const { config } = await client.admin().getTopicInfo(topic)

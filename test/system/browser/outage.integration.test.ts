@@ -29,7 +29,7 @@ t.test('three brokers, then two, then one', needsChromium, async t => {
   }
   await shows(/Last backupNone/)
 
-  const sdk = new RingMQ({ brokers: broker.address, timeoutMs: '1m' })
+  const sdk = new RingMQ({ brokers: broker.address, timeout: '1m' })
   await sdk.admin().createTopic({ name: 'invoices', replicas: 1 })
   await page.goto('/ui/brokers')
   const warning = page.locator('.notice', { hasText: /1 topic with only one replica.*invoices/ })

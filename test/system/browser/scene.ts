@@ -24,7 +24,7 @@ export async function openScene (t: Test) {
   const brokers = await openSecuredCluster(t, folder, { httpConsole: 'auto', monitorIntervalMs: 5000, logDir })
   const { address } = brokers.running.get(0)!
   const origin = `https://${address}`
-  const connection = { brokers: address, timeoutMs, ...folder.login() }
+  const connection = { brokers: address, timeout: timeoutMs, ...folder.login() }
   // The console is served once the cluster has agreed on its feature level.
   await until(async () =>
     (await send(address, '/api/v1/me', { ca: folder.ca, auth: `admin:${folder.adminPassword}` })).status === 200

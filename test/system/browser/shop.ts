@@ -86,7 +86,7 @@ export async function runShop (t: Test, connection: Connection): Promise<void> {
     group: 'billing',
     topics: ['payments'],
     retry: { maxRetries: 1, initialDelay: '100ms' }
-  }).run(({ value }) => {
+  }).forEach(({ value }) => {
     const { order } = JSON.parse(String(value)) as { order: number }
     if (order % 4 === 0) throw new Error(`Card of order ${order} was declined: insufficient funds`)
     if (order % 9 === 0) throw new Error('The payment gateway did not respond within 5000 ms')

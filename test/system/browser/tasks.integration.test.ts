@@ -134,7 +134,7 @@ const tasks: Record<string, Task> = {
 
   async 'releases a held message' (t, { tab, client }) {
     const delayed = client.delayedProducer()
-    const conditions = { ownId: hostile('order'), hold: '1h', priority: 7 } as const
+    const conditions = { idempotencyKey: hostile('order'), hold: '1h', priority: 7 } as const
     const { id } = await delayed.produceDelayedAfter({ topic: 'reminders', value: 'ship' }, '3d', conditions)
     await tab.go('Delayed', 'reminders', id)
     const drawer = tab.page.getByRole('dialog')
@@ -234,7 +234,10 @@ const tasks: Record<string, Task> = {
   },
 
   async 'searches for a job, reads its stack trace, cancels it while it runs, and pauses its tube' (t, { tab, queue }) {
-    const id = await queue.put('films', '{"film":1541815603606036481,"speed":1.0}', { uniqueId: 'cut/7', keep: '1h' })
+    const id = await queue.put('films', '{"film":1541815603606036481,"speed":1.0}', {
+      idempotencyKey: 'cut/7',
+      keep: '1h'
+    })
     await queue.put('films', 'trailer')
     const reserve = async () => (await queue.reserve('films', { timeout: '90s' }))!
     await queue.release(await reserve(), { error: new Error(hostile('codec')) })
@@ -325,7 +328,7 @@ const tasks: Record<string, Task> = {
     const paid = new Set<string>()
     let isMended = false
     const consumer = client.retryingConsumer({ group: 'billing', topics: ['payments'], retry: { maxRetries: 0 } })
-    const running = consumer.run(({ value }) => {
+    const running = consumer.forEach(({ value }) => {
       if (!isMended) throw new Error(String(value))
       paid.add(String(value))
     })
@@ -354,7 +357,7 @@ const tasks: Record<string, Task> = {
     await tab.control('Grant rights to alice').click()
     await tab.fill({ 'Resource name': 'news' })
     await tab.submit('Add')
-    await using asAlice = new RingMQ({ brokers: address, timeoutMs: '90s', ...folder.login('alice', password) })
+    await using asAlice = new RingMQ({ brokers: address, timeout: '90s', ...folder.login('alice', password) })
     await until(async () => (await asAlice.admin().listTopics()).length > 0)
     t.same((await asAlice.admin().listTopics()).map(({ name }) => name), ['news'])
 

@@ -9,7 +9,7 @@ import { needsChromium, openBrowser, Tab } from './kit.ts'
 
 t.test('a cut list says so, and its filter searches the rest', needsChromium, async t => {
   const broker = await openBroker(t, { threads: 1, httpConsole: 'on', monitorIntervalMs: 10_000 })
-  await using client = new RingMQ({ brokers: broker.address, timeoutMs: '1m' })
+  await using client = new RingMQ({ brokers: broker.address, timeout: '1m' })
   await client.admin().createTopic({ name: 'orders' })
   const cluster = new Cluster({ brokers: [{ host: broker.host, port: broker.port }], timeoutMs: 60_000 })
   t.teardown(() => cluster.close())

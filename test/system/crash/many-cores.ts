@@ -27,7 +27,7 @@ export async function startAgainAndAgain (
     try {
       const seconds = ((performance.now() - startMs) / 1000).toFixed(1)
       say(`start ${start} with ${threads} threads: ${seconds} s, ${await peakMib(broker)} MiB`)
-      await using client = new RingMQ({ brokers: broker.address, timeoutMs: '1m' })
+      await using client = new RingMQ({ brokers: broker.address, timeout: '1m' })
       if (start === 1) await client.admin().createTopic({ name: topic })
       await client.producer().send({ topic, value: String(start) })
       await stopCleanly(broker)
@@ -49,7 +49,7 @@ export async function loadWithinLimit (mib: number, say: Say): Promise<void> {
     flags: ['--log-flush', 'os', '--security', 'on', '--security-dir', join(path, 'broker')]
   })
   stack.defer(async () => await broker.kill())
-  const options = { brokers: broker.address, tls: { ca }, sasl: { username: 'admin', password }, timeoutMs: 60_000 }
+  const options = { brokers: broker.address, tls: { ca }, sasl: { username: 'admin', password }, timeout: 60_000 }
   const clients = Array.from({ length: Math.min(128, Math.ceil(mib / 8)) }, () => stack.use(new RingMQ(options)))
   await clients[0]!.admin().createTopic({ name: topic, partitions })
   const value = Buffer.alloc(2 ** 20 / partitions, 'x')

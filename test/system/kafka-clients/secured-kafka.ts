@@ -54,7 +54,7 @@ t.test('throttle times longer than the timeout for a response fail only messages
   await until(async () => (await stage.admin.listQuotas()).length > 0)
   // Sessions on this port never end, so that the throttle time alone decides.
   const tls = { ca: folder.ca, ...await folder.clientCertificate('loader') }
-  const producer = stage.connect(t, { brokers: `127.0.0.1:${kafka.certificatePort}`, tls, timeoutMs: 2000 }).producer()
+  const producer = stage.connect(t, { brokers: `127.0.0.1:${kafka.certificatePort}`, tls, timeout: 2000 }).producer()
   await producer.send({ topic: 'bulk', value: '' })
   const closed = watchConnections(t, 'close')
   const startMs = performance.now()

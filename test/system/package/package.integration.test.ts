@@ -84,7 +84,7 @@ t.test('the job library runs without a broker', async t => {
   const use = `
 async function main () {
   const queue = await new JobQueue().start()
-  await queue.put('orders', 'order 17', { uniqueId: '17' })
+  await queue.put('orders', 'order 17', { idempotencyKey: '17' })
   const job = await queue.reserve('orders')
   console.log(job.id, String(job.body))
   await queue.delete(job)
@@ -202,9 +202,9 @@ export const source: string | Uint8Array | null | undefined = message.headers?.s
 await delayed.produceDelayed({ ...message, headers: { via: ['a', 'b'] } }, 1)
 const levels: readonly DelayLevel[] = [1, 18, '5s', '2h']
 export const ids: Array<{ id: string }> = await Promise.all(levels.map(level => delayed.produceDelayed(message, level)))
-await delayed.produceDelayedAfter(message, '90s', { ownId: 'order-1', signal: AbortSignal.timeout(1000) })
+await delayed.produceDelayedAfter(message, '90s', { idempotencyKey: 'order-1', signal: AbortSignal.timeout(1000) })
 for await (const { id, due } of delayed.list({ topic: 'orders', from: new Date() })) console.log(id, due?.toISOString())
-export const state: DelayedMessage['state'] = (await delayed.query({ topic: 'orders', ownId: 'order-1' })).state
+export const state: DelayedMessage['state'] = (await delayed.query({ topic: 'orders', idempotencyKey: 'order-1' })).state
 export const codeOf = (error: unknown): string => error instanceof RingMQError ? error.code : ''
 // @ts-expect-error: no such level
 await delayed.produceDelayed(message, 19)
@@ -220,7 +220,7 @@ export const nobody = new RingMQ({})
 await using queue = await new JobQueue({ storage: new SQLiteStorage({ path: 'jobs.db', flush: 'os' }) }).start()
 const job: Job | undefined = await queue.reserve(['orders'], { timeout: '5s' })
 if (job !== undefined) await queue.release(job, { delay: '1m' })
-export const emails = new Task<{ to: string }>(queue, { topic: 'emails', handler: ({ to }, { signal }) => console.log(to.length, signal.aborted) })
+export const emails = new Task<{ to: string }>(queue, { topic: 'emails', handler: ({ to }, { cutoff }) => console.log(to.length, cutoff.aborted) })
 await emails.put({ to: 'anna' }, { priority: 1 })
 // @ts-expect-error: another value
 await emails.put({ too: 'anna' })

@@ -99,7 +99,7 @@ export class Rig {
 
   /** Returns a client whose calls outlast every outage of a trial. */
   connect (brokers: string): RingMQ {
-    const client = new RingMQ({ brokers, timeoutMs: waitMsMax, ...this.security?.folder.login() })
+    const client = new RingMQ({ brokers, timeout: waitMsMax, ...this.security?.folder.login() })
     this.atEnd(async () => await client.close({ timeout: 1000 }))
     return client
   }

@@ -21,7 +21,7 @@ t.test('replicas are damaged in different places or the same, or a follower diff
   override(t, levelFor, { segmentRepair: Infinity })
   const [site, brokers] = [await Site.open(t), await Brokers.three(t, { logSegmentBytes: 1 << 20, runsHere: true })]
   const broker = brokers.running.get(0)!
-  await using sdk = new RingMQ({ brokers: broker.address, timeoutMs: 60_000 })
+  await using sdk = new RingMQ({ brokers: broker.address, timeout: 60_000 })
   await sdk.admin().createTopic({ name: 'orders', replicas: 3 })
   const values = Array.from({ length: 16 }, (_, index) => `order ${index} `.padEnd(300_000, 'x'))
   for (const value of values) await sdk.producer().send({ topic: 'orders', value })

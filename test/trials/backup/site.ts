@@ -25,7 +25,11 @@ export class Site {
 
   /** Returns a new client, which the caller must close. */
   logIn (username?: string, password?: string): RingMQ {
-    return new RingMQ({ brokers: this.#brokers, timeoutMs, ...this.#security.folder.login(username, password) })
+    return new RingMQ({
+      brokers: this.#brokers,
+      timeout: timeoutMs,
+      ...this.#security.folder.login(username, password)
+    })
   }
 
   async createTopic (name: string, partitions = 1, config: Readonly<Record<string, string>> = {}): Promise<void> {

@@ -29,7 +29,7 @@ t.test('one clock is a month ahead: nothing goes or comes early, and its broker 
   await until(async () => (await site.clockAlerts()).some(summary => summary.includes('30 days behind')))
   const reminder = { topic: 'later', idempotencyKey: 'moved' }
   await site.client.producer().send({ ...reminder, value: 'reminder', delay: '3d' })
-  const moved = await fetch(`http://${cluster.addresses[index]}/api/v1/topics/later/delayed/own:moved`, {
+  const moved = await fetch(`http://${cluster.addresses[index]}/api/v1/topics/later/delayed/name:moved`, {
     method: 'PATCH',
     headers: { 'content-type': 'application/json' },
     body: '{"delay":"1d"}'

@@ -45,7 +45,7 @@ export class KafkaCluster {
     const ports = Array.from({ length: options.brokers ?? 1 }, (_, index) => this.#plainPort(index))
     this.plainAddresses = ports.map(port => `127.0.0.1:${port}`)
     this.addresses = ports.map(port => `127.0.0.1:${port + 1}`)
-    this.client = new RingMQ({ brokers: this.plainAddresses, timeoutMs: startsWithinMs })
+    this.client = new RingMQ({ brokers: this.plainAddresses, timeout: startsWithinMs })
   }
 
   /** Resolves when the administrator can log in. */

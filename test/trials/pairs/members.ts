@@ -102,7 +102,14 @@ export class Members {
       await this.#react(running, [message], this.#begin(running, [message]), context)
     if (kind === 'share') {
       const topics = group.topics as TopicName[]
-      return await client.shareConsumer({ ...common, ...policy, topics, orderBy, maxRetries, retryDelay })
+      return await client.shareConsumer({
+        ...common,
+        ...policy,
+        topics,
+        orderBy,
+        retries: maxRetries,
+        backOff: retryDelay
+      })
         .run(handle, { concurrency })
     }
     if (kind === 'retrying') {

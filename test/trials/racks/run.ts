@@ -89,7 +89,7 @@ class Round {
   }
 
   async #work (name: string): Promise<void> {
-    const client = new RingMQ({ brokers: this.#cluster.running.map(({ address }) => address), timeoutMs: waitMs })
+    const client = new RingMQ({ brokers: this.#cluster.running.map(({ address }) => address), timeout: waitMs })
     try {
       await client.admin().ensureTopic({ name, partitions: 3 })
       const topics = await client.admin().listTopics()

@@ -49,7 +49,7 @@ export async function runTrial (options: TrialOptions): Promise<ServiceResult[]>
   const services = [...Object.keys(resultTopics), 'tasks'].map(name =>
     new Service(name, options.folder, cluster.addresses)
   )
-  const client = new RingMQ({ brokers: cluster.addresses, timeoutMs: 60_000 })
+  const client = new RingMQ({ brokers: cluster.addresses, timeout: 60_000 })
   const queue = new JobQueue({ storage: new BrokerStorage({ brokers: cluster.addresses }) })
   try {
     for (const name of ['orders', ...Object.values(resultTopics)]) {
@@ -89,7 +89,7 @@ async function sendOrders (
     orders.push(order)
     await Promise.all([
       client.producer().send({ topic: 'orders', key: `customer-${id % 97}`, value }),
-      queue.put('parcels', value, { uniqueId: String(id) }),
+      queue.put('parcels', value, { idempotencyKey: String(id) }),
       sleep(orderPauseMs)
     ])
   }

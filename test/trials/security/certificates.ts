@@ -149,7 +149,7 @@ export async function certificates (t: Test, { isShort }: { readonly isShort: bo
   const areRefused = async (identities: Record<string, Issued>, code: string): Promise<void> => {
     const first = brokers.slice(0, 1)
     const programs = foreignClients.map(name => start(name, identities[name]!, first))
-    await using client = new RingMQ({ ...sdkOptions(identities.sdk!), brokers: first, timeoutMs: 2000 })
+    await using client = new RingMQ({ ...sdkOptions(identities.sdk!), brokers: first, timeout: 2000 })
     await until(async () => {
       if (await client.admin().listTopics().then(() => true, () => false)) throw new Error('the SDK has logged in')
       await sleep(1000)
@@ -208,7 +208,7 @@ export async function certificates (t: Test, { isShort }: { readonly isShort: bo
     await deploy(next.valid, 'the clients trust only the new CA')
     await areRefused(next.revoked, 'CERT_REVOKED')
   }
-  await using outdated = new RingMQ({ ...sdkOptions(old.valid.sdk!), timeoutMs: 1000 })
+  await using outdated = new RingMQ({ ...sdkOptions(old.valid.sdk!), timeout: 1000 })
   await t.rejects(outdated.admin().listTopics(), { name: 'ConnectionError' }, 'a certificate of the old CA is refused')
   t.comment(await ringmq('security', 'status', '--profile', paths.profile))
   for (const [name, program] of running) await program.stop(name)

@@ -263,7 +263,7 @@ async function useSdk (t: Test, { planted, folder, issuer, cluster, keep }: Scen
     { tls: { ...tls, cert: key, key: cert }, sasl },
     { tls: { ...tls, cert, key: key.slice(0, -60) }, sasl }
   ]
-  for (const options of mistakes) await send({ ...options, timeoutMs: 2000 } as RingMQOptions)
+  for (const options of mistakes) await send({ ...options, timeout: 2000 } as RingMQOptions)
 }
 
 /** Sends credentials as confused clients do: in another form, at another time, or to another port. */

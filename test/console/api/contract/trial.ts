@@ -61,7 +61,7 @@ async function fill (address: string, folder: SecurityFolder): Promise<void> {
   await ok('POST /topics/later/messages?delay=1h', 'x')
   await ok('POST /groups/billing/read', { topic: 'orders', limit: 1, commit: true })
   await ok('POST /tubes/mail/jobs', 'x')
-  await ok('POST /topics/later/messages?ownId=held&hold=1h', 'x')
+  await ok('POST /topics/later/messages?delayName=held&hold=1h', 'x')
   await ok('POST /flows', { tube: 'mail', keep: '1h', children: [{ tube: 'mail', key: 'anna' }] })
   await ok('PUT /topics/later/schedules/nightly', { cron: '@daily' })
   await ok('PUT /tubes/mail/schedules/nightly', { every: '1d' })

@@ -39,7 +39,7 @@ export class TableTopic implements AsyncDisposable {
   private constructor (stage: Stage, name: string) {
     this.name = name
     this.#stage = stage
-    this.client = new RingMQ({ brokers: stage.cluster.addresses, timeoutMs: waitMsMax })
+    this.client = new RingMQ({ brokers: stage.cluster.addresses, timeout: waitMsMax })
     this.#producer = this.client.producer()
   }
 

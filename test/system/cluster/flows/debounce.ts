@@ -15,7 +15,7 @@ const putsPerKill = 500
 export async function killAmongDebounces (stage: Stage): Promise<string> {
   const { messages: count } = stage.options
   const open = async (): Promise<JobQueue> =>
-    await new JobQueue({ storage: new BrokerStorage({ brokers: stage.cluster.addresses, timeoutMs: 120_000 }) }).start()
+    await new JobQueue({ storage: new BrokerStorage({ brokers: stage.cluster.addresses, timeout: 120_000 }) }).start()
   await using producer = await open()
   await using worker = await open()
   /** By debounce id, the numbers of the puts that have run. */

@@ -19,7 +19,7 @@ export async function killLeadersOfGroups (stage: Stage): Promise<string> {
   const each = Math.ceil(stage.options.messages / groups.length)
   const pauseMs = 1000 * inFlightMax * groups.length / perSecond
   await using topic = await stage.createTopic('ordered')
-  await using client = new RingMQ({ brokers: stage.cluster.addresses, timeoutMs: 120_000 })
+  await using client = new RingMQ({ brokers: stage.cluster.addresses, timeout: 120_000 })
   const producer = client.orderedProducer()
   const write = async (messageGroup: string): Promise<void> => {
     for (let sent = 0; sent < each;) {

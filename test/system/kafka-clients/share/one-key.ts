@@ -25,7 +25,7 @@ const runs = [{ waitMs: 500, count: 20 }, { waitMs: 10, count: 200 }]
 /** Returns the messages per second of each run. */
 async function measure (brokers: Brokers): Promise<number[]> {
   const isOrdered = brokers.name === 'RingMQ'
-  const client = new RingMQ({ brokers: brokers.addresses, timeoutMs: hang.ms })
+  const client = new RingMQ({ brokers: brokers.addresses, timeout: hang.ms })
   try {
     await brokers.start(allBrokers)
     const admin = client.admin()

@@ -19,7 +19,7 @@ t.test("the evidence has the consumers' state and the brokers' views", async t =
     await one.close()
   })
   await brokers.start(allBrokers)
-  const client = stack.adopt(new RingMQ({ brokers: brokers.addresses, timeoutMs: '2m' }), one => one.close())
+  const client = stack.adopt(new RingMQ({ brokers: brokers.addresses, timeout: '2m' }), one => one.close())
   await client.admin().ensureTopic({ name: 'orders', partitions: 1, replicas: 3 })
   await client.producer().send({ topic: 'orders', value: 'first' })
   const consumers = programs.map(program =>

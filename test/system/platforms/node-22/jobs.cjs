@@ -52,13 +52,13 @@ function testStorage (storage) {
 
   test('a cancellation aborts the running handler', async () => {
     const started = Promise.withResolvers()
-    const endless = start('endless', async (_, { signal }) => {
-      started.resolve(signal)
-      await once(signal, 'abort')
+    const endless = start('endless', async (_, { cutoff }) => {
+      started.resolve(cutoff)
+      await once(cutoff, 'abort')
     })
-    const id = await endless.put(null, { uniqueId: 'film', keep: '1h' })
+    const id = await endless.put(null, { idempotencyKey: 'film', keep: '1h' })
     const signal = await started.promise
-    await Promise.all([once(signal, 'abort'), queue.cancel({ topic: 'endless', uniqueId: 'film' })])
+    await Promise.all([once(signal, 'abort'), queue.cancel({ topic: 'endless', idempotencyKey: 'film' })])
     assert.deepEqual([signal.reason.code, (await endless.status(id)).state], ['CANCELLED', 'cancelled'])
   })
 
