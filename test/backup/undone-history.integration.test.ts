@@ -40,7 +40,7 @@ async function check (t: Test, sequence: Sequence): Promise<void> {
   async function live (folder: string, word: string, count: number, command: Version): Promise<void> {
     const options = { dataDir: site.path(folder), port: 0, threads: 1, loggingLevel: 'fatal' } as const
     await using broker = await startBroker(options)
-    await using sdk = new RingMQ({ brokers: broker.address, timeoutMs: 60_000 })
+    await using sdk = new RingMQ({ brokers: broker.address, timeout: 60_000 })
     const { io: real, cluster } = cutterOf(t, broker)
     const io: ClusterIo = {
       ...real,

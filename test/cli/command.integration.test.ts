@@ -20,8 +20,6 @@ t.test('a name is an argument or a flag', async t => {
 })
 
 t.test('a flag and its other name mean the same', async t => {
-  const { id } = await json('jobs put later a --idempotency-key k --delay 1h')
-  t.match(await json('jobs put later b --idempotency-key k --delay 1h'), { id })
   await run('topic create kept --config retention.ms=1h --set segment.ms=1m')
   t.same((await json('topic describe kept')).settings, { 'retention.ms': '3600000', 'segment.ms': '60000' })
   t.same(brokerConfig({ discoveryType: 'static' }), brokerConfig({ discoveryType: 'memory' }))
@@ -53,7 +51,7 @@ t.test('the help is grouped and wrapped, and leaves out other names', async t =>
   t.match(top, /^Jobs and schedules:\n {2}jobs /m)
   t.match(broker, /^Storage:\n {2}--log-flush /m)
   t.same(settingNames.filter(name => !broker.includes(`  ${settingFlag(name)} `)), [])
-  t.notMatch(top + send, /create-topic|--idempotency-key|--delay/)
+  t.notMatch(top + send, /create-topic|--level/)
   t.same((top + broker).split('\n').filter(line => line.length > (process.stdout.columns || 80)), [])
   t.match(await runHere(t, ['broker', '--version']), { code: 0, stdout: /^\d+\.\d+/ })
 })

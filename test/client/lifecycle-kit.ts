@@ -4,6 +4,7 @@ import {
   type CloseOptions,
   type ConsumedMessage,
   type GroupOptions,
+  type MessageContext,
   RingMQ,
   type RingMQOptions,
   type Transaction,
@@ -24,6 +25,24 @@ const consuming = (consumer: Pick<Consuming, 'close'>, ended: Promise<void>): Co
   ended,
   close: async options => await consumer.close(options)
 })
+
+/** The handlers of some consumers get only `cutoff`, so the program's own stop stands in for the signal of the others. */
+function withCutoff (
+  consumer: Pick<Consuming, 'close'>,
+  handle: Handler,
+  signal: AbortSignal,
+  run: (handler: (message: ConsumedMessage, context: MessageContext) => Promise<void>) => Promise<void>
+): Consuming {
+  const closed = new AbortController()
+  return {
+    ended: run((message, { cutoff }) =>
+      handle(message, { signal: AbortSignal.any([signal, closed.signal, cutoff]), abandoned: cutoff })
+    ),
+    close: async options => {
+      await Promise.all([consumer.close(options), closed.abort()])
+    }
+  }
+}
 
 export const ways = {
   run (client, options, handle, signal) {
@@ -85,7 +104,7 @@ export const ways = {
       ...options,
       retry: { maxRetries: retries, initialDelay: 10, mode: 'wait' }
     })
-    return consuming(consumer, consumer.forEach(handle, { signal }))
+    return withCutoff(consumer, handle, signal, handler => consumer.forEach(handler, { signal }))
   },
   share (client, { group, topics, retries, onError, sessionTimeout }, handle, signal) {
     const consumer = client.shareConsumer({
@@ -96,14 +115,13 @@ export const ways = {
       backOff: 10,
       onError
     })
-    const run = async (): Promise<void> => {
+    return withCutoff(consumer, handle, signal, async handler => {
       // A share consumer keeps its messages by their locks, so they get the time of the session.
       const ms = String(sessionTimeout)
       const settings = { 'share.session.timeout.ms': ms, 'share.record.lock.duration.ms': ms }
       if (sessionTimeout !== undefined) await client.admin().alterGroup(group, settings)
-      await consumer.run(handle, { signal })
-    }
-    return consuming(consumer, run())
+      await consumer.run(handler, { signal })
+    })
   },
   reader (client, { topics, onError }, handle) {
     const reader = client.reader({ topic: String(topics[0]), onError })

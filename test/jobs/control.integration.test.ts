@@ -18,7 +18,7 @@ await t.test('control of jobs', async t => {
       let parents = 0
       const endless = async (_: void, run: JobContext): Promise<string> => {
         runs.push(run)
-        await once(run.signal, 'abort')
+        await once(run.cutoff, 'abort')
         return 'too late'
       }
       new Task(worker, { topic: 'endless', concurrency: 2, onError, handler: endless }).start()
@@ -30,7 +30,7 @@ await t.test('control of jobs', async t => {
         await until(() => runs.length === count, 'the handlers run')
         return runs.splice(0)
       }
-      const isCancelled = ({ signal }: JobContext): boolean => signal.reason?.code === 'CANCELLED'
+      const isCancelled = ({ cutoff }: JobContext): boolean => cutoff.reason?.code === 'CANCELLED'
 
       await task.put(undefined, { ttr, idempotencyKey: 'u' })
       const [plain] = await running(1)

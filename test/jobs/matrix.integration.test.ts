@@ -76,7 +76,7 @@ class Cell {
       ...options,
       handler: (value, run) => {
         runs.push(run.job.id)
-        return handler(value, run)
+        return handler!(value, run)
       }
     })
     task.start()

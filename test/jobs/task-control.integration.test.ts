@@ -8,7 +8,6 @@ import {
   PermanentError,
   RingMQError,
   Task,
-  type JobContext,
   type JobContext
 } from '../../src/jobs/index.ts'
 import { TurnBatch } from '../../src/jobs/queue/turn-batch.ts'
@@ -22,7 +21,7 @@ t.test('a cancelled handler keeps its slot while it cleans up, and its error is 
   await using queue = await new JobQueue().start()
   const cleaning = Promise.withResolvers<void>()
   const events: unknown[] = []
-  const handler = async (value: number, { signal }: JobContext): Promise<void> => {
+  const handler = async (value: number, { cutoff: signal }: JobContext): Promise<void> => {
     events.push(value)
     await cleaning.promise
     signal.throwIfAborted()
@@ -154,7 +153,7 @@ t.test('while failed flows fill the budget, no parent takes a dropped result for
   t.strictSame(await run('results', 60_000), { state: 'done', result: 60_000 })
 })
 
-t.test('with a uniqueId and keep, a retried handler does not put its job again', async t => {
+t.test('with an idempotencyKey and keep, a retried handler does not put its job again', async t => {
   await using queue = await new JobQueue().start()
   let mails = 0
   const mail = new Task<void>(queue, { topic: 'mail', handler: () => mails++ })
@@ -270,7 +269,6 @@ t.test('wrong arguments of the control calls name their cause', async t => {
     [() => queue.cancel('17' as never), /id: "17"/],
     [() => queue.cancel({ topic: 'a' } as never), /idempotencyKey/],
     [() => queue.put('a', '', { idempotencyKey: '' }), /^idempotencyKey/],
-    [() => queue.put('a', '', { idempotencyKey: 'k', idempotencyKey: 'u' }), /only one/],
     [() => queue.put('a', '', { idempotencyKey: 'k', debounceId: 'd' }), /choose one/],
     [() => queue.putFlow({ topic: 'a', body: '', children: [keyed] }), /root/],
     [() => queue.setSchedule('s', keyed, { every: '1h' }), /no option idempotencyKey/],
@@ -297,7 +295,7 @@ t.test('a subclass may have its own topic, and results takes only tasks', async 
   t.strictSame(await parent.waitFor(id), { state: 'done', result: [7] })
 })
 
-t.test('idempotencyKey and uniqueId name the same key', async t => {
+t.test('all calls share the same idempotency keys', async t => {
   await using queue = await new JobQueue().start()
   const task = new Task(queue, { topic: 'a' })
   const id = await task.put(1, { idempotencyKey: 'k' })
@@ -311,7 +309,7 @@ t.test('idempotencyKey and uniqueId name the same key', async t => {
 t.test('close interrupts the work of a task, and of a queue, at its timeout', async t => {
   const queue = await new JobQueue().start()
   const running = Promise.withResolvers<void>()
-  const handler = async (_: void, { signal }: JobContext): Promise<void> => {
+  const handler = async (_: void, { cutoff: signal }: JobContext): Promise<void> => {
     running.resolve()
     await once(signal, 'abort')
   }

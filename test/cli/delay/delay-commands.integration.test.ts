@@ -35,7 +35,7 @@ t.test('a message from its sending to its delivery', async t => {
   }
   t.match(await run('list', '--topic', 'orders'), {
     code: 0,
-    stdout: new RegExp(`│ id +│ own id +│ due +│ +│ size +│\n[^]*│ ${id} │ order 17 │ \\d{4}-`)
+    stdout: new RegExp(`│ id +│ name +│ due +│ +│ size +│\n[^]*│ ${id} │ order 17 │ \\d{4}-`)
   })
   t.match((await run('stats')).stdout, /│ orders │ 1 +│ \d+ B +│ in \d+m.* │ 0 +│ 0 +│ 0 +│/)
   t.match(await run('why', id), { code: 0, stdout: /is due at .*\n {2}topic orders, partition 0, led by broker 1\n$/ })
@@ -122,7 +122,7 @@ t.test('why a message is not there', async t => {
   }
   t.match(
     (await run('why', '--topic', 'orders', '--idempotency-key', 'nobody')).stdout,
-    /^no message of orders with the own id nobody waits\n {2}a name finds a message only while it waits/
+    /^no message of orders with the name nobody waits\n {2}a name finds a message only while it waits/
   )
   const name = ['--topic', 'orders', '--idempotency-key', 'nobody']
   t.match(await run('cancel', ...name), { code: exitCode.rejected, stderr: /no message of orders/ })

@@ -97,16 +97,14 @@ function callsWithObjects (): string[] {
   const plain = /^[^(]*\((\w+\??: (string|number|boolean|Duration|(Call|Close|Stop)Options)(, )?)*\)/
   // Programs implement these types, and the library calls them.
   const isCalledBack = /(Storage|Listener|Serializer)$/
-  // These are narrower types of the objects that `MessageContext` and `JobContext` describe.
-  const narrower = ['RetryContext', 'TaskContext']
   const types = new PublicTypes(modules)
   try {
     const inherited = types.describe('GroupConsumer').calls.map(({ signature }) => signature)
-    return [...types.exports.keys()].filter(name => !isCalledBack.test(name) && !narrower.includes(name)).flatMap(
+    return [...types.exports.keys()].filter(name => !isCalledBack.test(name)).flatMap(
       name => {
-        const { calls, properties, doc } = types.describe(name)
+        const { calls, properties } = types.describe(name)
         const own = calls.filter(({ signature }) => name === 'GroupConsumer' || !inherited.includes(signature))
-        const isContext = name.endsWith('Context') && !doc.tags.some(([tag]) => tag === 'prefer')
+        const isContext = name.endsWith('Context')
         return [
           ...own.filter(({ title, signature }) => title.startsWith(`${name}.`) && !plain.test(signature))
             .map(({ title }) => title.split('(')[0]!),

@@ -3,7 +3,7 @@
  * What happens around an attempt has the same effect in every kind of worker. In each case, a handler uses the rest of
  * its client, the table of handlers runs, and nothing is left behind.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { dayMs } from '../../../src/client/durations.ts'
 import { RingMQ } from '../../../src/index.ts'
@@ -72,7 +72,7 @@ test('a graceful stop lets a running handler finish', async (t, service) => {
   let closed: Promise<void> | undefined
   const wasCutOff = await service.duringHandler(async context => {
     closed = close('10m')
-    if (service.kind !== 'task') await until(() => context.signal.aborted)
+    await nextTurn()
     t.equal(context.cutoff.aborted, false, 'the beginning of the stop cuts nothing off')
   })
   t.equal(wasCutOff, false, 'the handler is not cut off')
@@ -101,9 +101,9 @@ test('a stop that times out cuts a hung handler off', async (t, service) => {
 
 test('a joining member lets a running handler finish', async (t, service) => {
   service.start()
-  const wasCutOff = await service.duringHandler(async ({ signal }) => {
+  const wasCutOff = await service.duringHandler(async () => {
     service.start()
-    await until(() => service.kind.startsWith('retrying') ? signal.aborted : service.isStableWith(2))
+    await until(() => service.kind.startsWith('retrying') ? service.isRebalancing() : service.isStableWith(2))
   })
   t.equal(wasCutOff, false, 'the handler is not cut off')
   await until(() => service.isStableWith(2))

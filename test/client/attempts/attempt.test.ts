@@ -33,7 +33,7 @@ function start (t: Test, onGiveUp?: GroupListeners['onGiveUp'], postponements = 
     attempt.end()
     mock.timers.reset()
   })
-  const aborted = (): string[] => (['signal', 'cutoff', 'abandoned'] as const).filter(name => context[name].aborted)
+  const aborted = (): string[] => (['signal', 'cutoff'] as const).filter(name => attempt.isAborted(name))
   const warnings = (): string[] => calls().map(({ args }) => String(args[0]))
   return { runner, attempt, context, ended, aborted, errors, expiry, warnings }
 }
@@ -43,7 +43,7 @@ t.test('a graceful stop leaves cutoff alone, and abandonment aborts it', async t
   attempt.interrupt()
   t.same(aborted(), ['signal'])
   attempt.abandon()
-  t.same(aborted(), ['signal', 'cutoff', 'abandoned'])
+  t.same(aborted(), ['signal', 'cutoff'])
 })
 
 t.test('the timeout aborts cutoff, even during a stop, and the grace period ends the wait', async t => {
@@ -54,7 +54,6 @@ t.test('the timeout aborts cutoff, even during a stop, and the grace period ends
   t.equal(context.cutoff.reason.code, 'TIMEOUT')
   mock.timers.tick(limit.graceMs)
   await t.rejects(ended, { code: 'TIMEOUT', message: /ignored its signal/ })
-  t.ok(context.abandoned.aborted)
 })
 
 t.test('an attempt that has ended has no timer, and its signals are detached', async t => {
@@ -79,13 +78,13 @@ const copies: Record<string, (context: MessageContext) => MessageContext> = {
   frozen: context => Object.freeze(context)
 }
 for (const [name, copy] of Object.entries(copies)) {
-  t.test(`a context that is ${name} has its signals`, async t => {
+  t.test(`a context that is ${name} has its cutoff`, async t => {
     const { attempt, context } = start(t)
     t.equal(copy(context).cutoff, attempt.signalOf('cutoff'))
   })
 }
 
-t.test('a printed context shows its unread signals as signals', async t => {
+t.test('a printed context shows its unread cutoff as a signal', async t => {
   t.match(inspect(start(t).context), /cutoff: \[AbortSignal\]/)
 })
 

@@ -4,7 +4,7 @@ import type { Test } from 'tap'
 import { type MessageContext, PermanentError, TryAgainError } from '../../../src/index.ts'
 import { until } from '../../support/until.ts'
 
-export type Context = Pick<MessageContext, 'cutoff' | 'signal' | 'postpone'>
+export type Context = Pick<MessageContext, 'cutoff' | 'postpone'>
 
 interface Row {
   /** @param call  counts the handler's calls from 1 */
@@ -51,10 +51,6 @@ const quickRows: Record<string, Row> = {
 
 const rows: Record<string, Row> = {
   ...quickRows,
-  'learns of its timeout from the other signal': {
-    handler: (call, { signal }) => call === 1 && once(signal, 'abort').then(() => fail()),
-    attempts: [1, 2]
-  },
   'always times out': {
     handler: (_, context) => timedOut(context).then(() => fail()),
     attempts: [1, 2, 3],

@@ -13,7 +13,7 @@ t.test('a handler whose postponement opens a connection does not stay in memory'
   const task = new Task<string>(client.jobs(), {
     topic: 'slow',
     handler: async (name, { cutoff, postpone }) => {
-      const end = leftovers.listen(name, [cutoff])
+      const end = leftovers.listen(name, cutoff)
       await postpone('1h')
       end()
       ended.resolve()

@@ -49,12 +49,10 @@ export class Leftovers {
     return timersOfCaller.run(this.#timers, call)
   }
 
-  /** Listens to an attempt's signals, and never removes the listeners. @returns a function to call at its end */
-  listen (name: string, signals: ReadonlyArray<AbortSignal | undefined>): () => void {
+  /** Listens to an attempt's signal, and never removes the listener. @returns a function to call at its end */
+  listen (name: string, signal: AbortSignal): () => void {
     const attempt = { name, hasEnded: false }
-    for (const signal of signals) {
-      signal?.addEventListener('abort', () => attempt.hasEnded && this.lateAborts.add(attempt.name))
-    }
+    signal.addEventListener('abort', () => attempt.hasEnded && this.lateAborts.add(attempt.name))
     return () => {
       attempt.hasEnded = true
       this.#finished.push(new WeakRef(attempt))

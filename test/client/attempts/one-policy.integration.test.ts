@@ -45,7 +45,7 @@ async function start (stage: Stage, kind: Kind, options: Options, handler: Handl
   const consumer = kind === 'none' || kind === 'key'
     ? stage.client.shareConsumer({ ...common, ...options, orderBy: kind })
     : stage.client.retryingConsumer({ ...common, ...options, sessionTimeout: graceMs, retry: { mode: kind } })
-  const ended = consumer.forEach(work as never, { concurrency })
+  const ended = 'run' in consumer ? consumer.run(work, { concurrency }) : consumer.forEach(work, { concurrency })
   return async (): Promise<void> => await consumer.close().then(() => ended)
 }
 
@@ -79,17 +79,16 @@ test(
   async (t, stage, kind) => {
     await stage.send(['a-slow', 'a-hung', 'a-last'])
     const events: string[] = []
-    await start(stage, kind, { retries: 0, timeout: '20ms' }, async ({ value }, { signal, abandoned }) => {
+    await start(stage, kind, { retries: 0, timeout: '20ms' }, async ({ value }, { cutoff }) => {
       events.push(`start ${value}`)
       if (String(value) === 'a-last') return
-      await once(signal, 'abort')
-      if (String(value) === 'a-slow') await sleep(1500)
-      else await once(abandoned, 'abort')
+      await once(cutoff, 'abort')
+      await (String(value) === 'a-slow' ? sleep(1500) : new Promise(() => {}))
       events.push(`end ${value}`)
       throw new Error('late')
     })
     await stage.saw('a-last/1')
-    t.same(events, ['start a-slow', 'end a-slow', 'start a-hung', 'end a-hung', 'start a-last'])
+    t.same(events, ['start a-slow', 'end a-slow', 'start a-hung', 'start a-last'])
     await until(async () => (await stage.deadLetters()).length === 2)
     t.match(await stage.deadLetters(), [{ error: /took longer than 20 ms$/ }, { error: /ignored its signal/ }])
   }

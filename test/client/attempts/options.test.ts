@@ -41,9 +41,6 @@ t.test('only an ordered group with endless retries keeps bad data', async t => {
 
 t.test('a refusal says what to use instead', async t => {
   const refusals: Array<[keyof typeof workers, object, RegExp]> = [
-    ['share', { retries: 1, maxRetries: 1 }, /^retries replaces maxRetries/],
-    ['share', { backOff: '1s', retryDelay: '1s' }, /^backOff replaces retryDelay/],
-    ['share', { retryDelay: '1m' }, /backOff may be longer/],
     ['share', { retries: 1001 }, /^retries: 1001/],
     ['share', { backOff: '31d' }, /^backOff: .* to 30d/],
     ['retrying', { backOff: '31d' }, /^backOff: .* to 30d/],

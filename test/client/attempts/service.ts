@@ -10,7 +10,7 @@ import { type Context, Handlers, policy, quickHandlerNames } from './handlers.ts
 import { Leftovers } from './leftovers.ts'
 
 type Kind = 'task' | 'share consumer' | 'retrying consumer' | 'retrying consumer that waits'
-type FullContext = Context & { readonly postponements: number, readonly abandoned?: AbortSignal }
+type FullContext = Context & { readonly postponements: number }
 type Handler = (context: FullContext, client: RingMQ) => unknown
 type Queue = 'first' | 'second'
 
@@ -90,6 +90,10 @@ export class Service {
     return group?.state === 'Stable' && group.members?.length === members
   }
 
+  async isRebalancing (): Promise<boolean> {
+    return (await this.#observer.admin().getGroupInfo(this.#name))?.state === 'PreparingRebalance'
+  }
+
   /** Runs the table of handlers. @param tick  is called again and again meanwhile */
   async judgeTable (t: Test, tick?: () => Promise<void>): Promise<void> {
     const table = new Handlers(quickHandlerNames)
@@ -155,9 +159,7 @@ export class Service {
 
   async #handle (name: string, attempt: number, context: FullContext, client: RingMQ): Promise<void> {
     this.#calls.push({ name, attempt, postponements: context.postponements })
-    const { cutoff, signal, abandoned } = context
-    // The other signals of a retrying consumer outlast the attempt, and so do their listeners.
-    const end = this.leftovers.listen(name, this.kind.startsWith('retrying') ? [cutoff] : [cutoff, signal, abandoned])
+    const end = this.leftovers.listen(name, context.cutoff)
     try {
       await this.#handlers.get(name)!(context, client)
     } finally {

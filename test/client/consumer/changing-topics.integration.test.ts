@@ -69,16 +69,19 @@ t.test("the deletion of a topic does not repeat another topic's finished message
     topics: ['numbers', 'letters'],
     onError: error => told.push(error)
   })
-  const running = first.forEach(async ({ value }, { signal }) => {
+  const stop = new AbortController()
+  const { signal } = stop
+  const running = first.forEach(async ({ value }) => {
     seen.push(String(value))
     if (String(value) === 'slow') await sleep(600_000, undefined, { signal })
-  }, { concurrency: 2 })
+  }, { concurrency: 2, signal })
   const query = { groupId: group.group, topics: [{ name: 'numbers', partitionIndexes: [0] }] }
   const committed = async () => (await raw.call(apis.offsetFetch, 7, query)).topics[0]!.partitions[0]!.metadata ?? ''
   await until(async () => (await committed()).includes('ringmq-done'))
   await client.admin().deleteTopic('letters')
   await until(() => told.some(error => /no topic letters/.test(String(error))))
-  await Promise.all([first.close(), running])
+  stop.abort()
+  await running
   t.match(await committed(), 'ringmq-done=0:1,1')
   t.same(seen.filter(value => value === 'quick'), ['quick'])
 })

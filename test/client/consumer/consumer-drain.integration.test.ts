@@ -1,7 +1,7 @@
 /** Tests which messages are committed or redelivered after a stop or a timeout in the middle of a batch. */
 import { once } from 'node:events'
 import t from 'tap'
-import type { ConsumedMessage, WorkContext } from '../../../src/index.ts'
+import type { ConsumedMessage } from '../../../src/index.ts'
 import { until } from '../../support/until.ts'
 import { committedBy, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 
@@ -12,11 +12,12 @@ for (const kind of ['forEach', 'retrying']) {
     const seen: string[] = []
     for (const count of [3, 4, 5, 6]) {
       const stop = new AbortController()
-      const work = async ({ key, value }: ConsumedMessage, { signal }: WorkContext): Promise<void> => {
+      const { signal } = stop
+      const work = async ({ key, value }: ConsumedMessage): Promise<void> => {
         if (seen.push(String(value)) === count) stop.abort()
         if (String(key) === 'a' && !signal.aborted) await once(signal, 'abort')
       }
-      const options = { concurrency: 3, signal: stop.signal }
+      const options = { concurrency: 3, signal }
       await (kind === 'forEach'
         ? client.consumer(group).forEach(work, { ...options, orderBy: 'key' })
         : client.retryingConsumer(group).forEach(work, options))
@@ -32,13 +33,16 @@ t.test('a failure behind an unfinished message is stored at a stop, once', async
   const seen: string[] = []
   for (const isLast of [false, true]) {
     const consumer = client.retryingConsumer({ ...group, retry: { maxRetries: 0 } })
-    const running = consumer.forEach(async ({ key }, { signal }) => {
+    const stop = new AbortController()
+    const { signal } = stop
+    const running = consumer.forEach(async ({ key }) => {
       seen.push(String(key))
       if (String(key) === 'b') throw new Error('bad')
       if (String(key) === 'a' && !isLast) await once(signal, 'abort').then(() => signal.throwIfAborted())
-    }, { concurrency: 2 })
+    }, { concurrency: 2, signal })
     await until(() => seen.length >= (isLast ? 4 : 3))
-    await Promise.all([consumer.close(), running])
+    stop.abort()
+    await running
     t.match(await Array.fromAsync(client.deadLetters({ group: group.group, topic: 'numbers' }).list()), {
       length: 1,
       0: { offset: 1 }
@@ -53,10 +57,10 @@ t.test('stops that interrupt the same message again and again make no dead lette
   const attempts: number[] = []
   for (let stops = 0; stops <= 6; stops++) {
     const stop = new AbortController()
-    await client.retryingConsumer({ ...group, retry: { maxRetries: 0 } }).forEach(({ attempt }, { signal }) => {
+    await client.retryingConsumer({ ...group, retry: { maxRetries: 0 } }).forEach(({ attempt }) => {
       attempts.push(attempt)
       stop.abort()
-      if (stops < 6) signal.throwIfAborted()
+      if (stops < 6) stop.signal.throwIfAborted()
     }, { signal: stop.signal })
   }
   t.same(attempts, Array(7).fill(1))

@@ -1,9 +1,12 @@
 /** With `groupProtocol: 'consumer'`, every kind of consumer gives up single partitions and keeps the others. */
 import { once } from 'node:events'
 import t from 'tap'
-import type { BatchContext, ConsumedMessage, WorkContext } from '../../../src/index.ts'
+import { MessageAttempt } from '../../../src/client/attempts/message-attempt.ts'
+import { PartitionHandlers } from '../../../src/client/consumer/partition-handlers.ts'
+import type { BatchContext, ConsumedMessage, MessageContext, WorkContext } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
+import { watchInterruptions } from '../attempts/interruptions.ts'
 import { numbers } from '../consumer-kit.ts'
 import { ways } from '../lifecycle-kit.ts'
 import { valuesIn } from '../transaction-kit.ts'
@@ -46,12 +49,13 @@ for (const kind of ['consumer', 'retryingConsumer'] as const) {
   t.test(`${kind}: a running handler holds up only the move of its own partition`, async t => {
     const { client, send, member } = await openScene(t, address)
     const [first, second] = [member(), member()]
+    const interruptionOf = watchInterruptions(t, { MessageAttempt, PartitionHandlers })
     const signals: AbortSignal[] = []
     const gates = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-    const handle = async (message: ConsumedMessage, { signal }: WorkContext): Promise<void> => {
+    const handle = async (message: ConsumedMessage, context: WorkContext | MessageContext): Promise<void> => {
       await first.note(message)
       if (String(message.value) !== 'slow') return
-      signals[message.partition] = signal
+      signals[message.partition] = 'cutoff' in context ? interruptionOf(message) : context.signal
       await gates[message.partition]!.promise
     }
     client[kind](first.options).forEach(handle, { concurrency: 4, ...kind === 'consumer' && { orderBy: 'key' } })

@@ -183,18 +183,20 @@ t.test('wrong values are refused in words, and nothing is sent', async t => {
     [() => delayed.produceDelayed({ ...good, headers: { n: 7 } }, 1), /^headers\.n: 7 /],
     [() => delayed.produceDelayed({ ...good, headers: 'n' }, 1), /^headers: "n" /],
     [
-      () => delayed.produceDelayed(good, 1, { ownId: 'ä'.repeat(128) }),
-      /^ownId: "ä+…? is not allowed; allowed: a text of 1 to 255 bytes$/
+      () => delayed.produceDelayed(good, 1, { idempotencyKey: 'ä'.repeat(128) }),
+      /^idempotencyKey: "ä+…? is not allowed; allowed: a text of 1 to 255 bytes$/
     ],
-    [() => delayed.produceDelayed({ ...good, ownId: 'order-1' }, 1), /^ownId belongs in the options after the delay$/],
-    [() => delayed.produceDelayed(good, 1, { ownID: 'order-1' }), /^there is no option ownID; did you mean ownId\?$/],
-    [() => delayed.cancel('00000000-0-0', { ownId: 'order-1' }), /^there is no option ownId$/],
+    [
+      () => delayed.produceDelayed(good, 1, { delayname: 'order-1' }),
+      /^there is no option delayname; did you mean delayName\?$/
+    ],
+    [() => delayed.cancel('00000000-0-0', { delayName: 'order-1' }), /^there is no option delayName$/],
     [() => delayed.produceDelayedAt(good, '2026-01-01'), /^at: "2026-01-01" is not allowed; allowed: a valid Date/],
     [() => delayed.sendDelayed(good, new Date(NaN)), /^at: an object \(Date\) /],
     [() => delayed.produceDelayedAfter(good, '90'), /^delay: "90" .*'90s'/],
     [() => delayed.produceDelayedAfter(good, -1), /^delay: -1 /],
     [() => delayed.query('order-1'), /^id: "order-1" .*an idempotency key needs its topic/],
-    [() => delayed.query({ ownId: 'order-1' }), /^topic: undefined /],
+    [() => delayed.query({ idempotencyKey: 'order-1' }), /^topic: undefined /],
     [() => delayed.cancel({ topic: 'orders' }), /^idempotencyKey: undefined /],
     [() => delayed.reschedule('00000000-0-0', -1), /^at: -1 /],
     [() => delayed.reschedule('00000000-0-0', 1_797_750_000), /^at: 1797750000 .*not seconds/],

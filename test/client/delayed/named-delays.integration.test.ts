@@ -280,8 +280,7 @@ t.test('an idempotency key finds a message anywhere, but changes one only in its
     const response = await fetch(`http://${broker.address}/api/v1/topics/${topic}/delayed${path}`, { method })
     return { status: response.status, ...await response.json() as object }
   }
-  t.match(await request('GET', '/own:a name'), { status: 200, partition: first })
-  t.match(await request('DELETE', '/own:a name'), { status: 404, detail: /waits in partition .* name:/ })
+  t.match(await request('GET', '/name:a name'), { status: 200, partition: first })
   t.match(await request('GET', '?content=true&truncate=4'), {
     items: [{ key: null, value: { text: 'else', size: 9 } }]
   })

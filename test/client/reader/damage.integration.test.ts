@@ -77,7 +77,8 @@ for (const [name, open] of Object.entries(reporters)) {
     const seen: string[] = []
     const errors: unknown[] = []
     const consumer = open(error => errors.push(error))
-    const running = consumer.forEach(slowly(({ value }) => seen.push(String(value))))
+    const handler = slowly(({ value }) => seen.push(String(value)))
+    const running = 'run' in consumer ? consumer.run(handler) : consumer.forEach(handler)
     await until(() => errors.length > 0 && seen.length >= intact.length)
     await consumer.close()
     await running

@@ -50,9 +50,9 @@ t.test('a message that kills its consumer becomes a dead letter although an earl
 
 t.test('a hung retry leaves an allowance for others while first attempts keep arriving', async t => {
   const stage = await withMessage(t)
-  stage.start({ concurrency: 3 }, async ({ value, attempt }, { signal }) => {
+  stage.start({ concurrency: 3 }, async ({ value, attempt }, _context, closing) => {
     if (String(value) !== 'healthy' && attempt === 1) throw new Error('not yet')
-    if (String(value) === '7') await once(signal, 'abort')
+    if (String(value) === '7') await once(closing, 'abort')
   })
   await stage.saw('7/2')
   await stage.send(['later'])
@@ -66,8 +66,8 @@ for (const hung of ['7', 'other']) {
   t.test(`a consumer with the suspect 7 continues although the handler of ${hung} hangs`, async t => {
     const stage = await withSuspect(t)
     await stage.send(['other'])
-    const consumer = stage.start({ orderBy: 'none', concurrency: 4 }, async ({ value, attempt }, { signal }) => {
-      if (String(value) === hung) await once(signal, 'abort')
+    const consumer = stage.start({ orderBy: 'none', concurrency: 4 }, async ({ value, attempt }, _context, closing) => {
+      if (String(value) === hung) await once(closing, 'abort')
       else if (String(value) === 'later' && attempt === 1) throw new Error('not yet')
     })
     await until(() => ['7', 'other'].every(value => stage.seen.some(call => call.startsWith(value))))

@@ -1,6 +1,7 @@
 /** A topic and a share group of the same name, and consumers that record what they are given. */
 import type { Test } from 'tap'
 import {
+  type CloseOptions,
   type DeadLetter,
   type MessageContext,
   RingMQ,
@@ -19,10 +20,11 @@ export class Stage {
   /** `VALUE/ATTEMPT` for each call of a handler. */
   readonly seen: string[] = []
   readonly errors: any[] = []
+  readonly #ended = new AbortController()
 
   constructor (t: Test, brokers: string | string[]) {
     this.client = new RingMQ({ brokers })
-    t.teardown(async () => await this.client.close({ timeout: '5s' }))
+    t.teardown(async () => await Promise.all([this.client.close({ timeout: '5s' }), this.#ended.abort()]))
   }
 
   /** A value such as `a1` has the key `a`. */
@@ -32,10 +34,11 @@ export class Stage {
     )
   }
 
+  /** @param handler  also gets a signal that is aborted once the test has begun to close the consumer or its client */
   start (
     { concurrency, ...options }: Partial<ShareConsumerOptions> & { concurrency?: number } = {},
-    handler: (message: SharedMessage, context: MessageContext) => unknown = () => {}
-  ): ShareConsumer & { ended: Promise<void> } {
+    handler: (message: SharedMessage, context: MessageContext, closing: AbortSignal) => unknown = () => {}
+  ): Pick<ShareConsumer, 'close'> & { ended: Promise<void> } {
     const consumer = this.client.shareConsumer({
       group: this.name,
       topics: [this.name],
@@ -44,11 +47,16 @@ export class Stage {
       onError: error => this.errors.push(error),
       ...options
     })
+    const closed = new AbortController()
+    const closing = AbortSignal.any([closed.signal, this.#ended.signal])
     const ended = consumer.run((message, context) => {
       this.seen.push(`${message.value}/${message.attempt}`)
-      return handler(message, context)
+      return handler(message, context, closing)
     }, { concurrency })
-    return Object.assign(consumer, { ended })
+    const close = async (options?: CloseOptions): Promise<void> => {
+      await Promise.all([consumer.close(options), closed.abort()])
+    }
+    return { ended, close }
   }
 
   async saw (...calls: string[]): Promise<void> {

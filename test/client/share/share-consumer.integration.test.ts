@@ -41,10 +41,9 @@ async function releaseSecond (t: Test, stage: Stage, leader = broker): Promise<n
 test('wrong options are rejected', async (t, stage) => {
   const mistakes: Array<[object, RegExp]> = [
     [{ orderBy: 'partition' }, /key or none/],
-    [{ maxRetries: -1 }, /^maxRetries/],
+    [{ retries: -1 }, /^retries/],
     [{ retry: {} }, /has retries and backOff/],
-    [{ retryDelay: '1m' }, /'5s'; at most 30s/],
-    [{ retryDelay: 'soon' }, /^retryDelay/],
+    [{ backOff: 'soon' }, /^backOff/],
     [{ onAssigned: () => {} }, /no option onAssigned/],
     [{ isolation: 'all' }, /^isolation/],
     [{ topics: [] }, /^topics/]
@@ -130,7 +129,7 @@ test('deployments use up no attempts and leave no locks', async (t, stage) => {
   await stage.send(['a1', 'a2'])
   for (let i = 1; i <= 4; i++) {
     const obeys = i % 2 === 0
-    const consumer = stage.start({ retries: 0, concurrency: 5 }, async (_message, { signal }) => {
+    const consumer = stage.start({ retries: 0, concurrency: 5 }, async (_message, _context, signal) => {
       await (obeys ? sleep(hourMs, null, { signal }) : new Promise(() => {}))
     })
     await until(() => stage.seen.length === i)
@@ -263,14 +262,14 @@ t.test('a lock that cannot be renewed aborts its handler, and the message waits 
   const stage = new Stage(t, proxy.address)
   await stage.lockFor(3000)
   await stage.send(['a1', 'a2'])
-  stage.start({ retries: 0, concurrency: 5 }, async (_message, { signal, abandoned }) => {
+  stage.start({ retries: 0, concurrency: 5 }, async (_message, { cutoff }) => {
     if (stage.seen.length > 1) return
     proxy.goSilent()
-    await once(abandoned, 'abort')
+    await once(cutoff, 'abort')
     proxy.recover()
     await sleep(1500)
     stage.seen.push('ended')
-    signal.throwIfAborted()
+    cutoff.throwIfAborted()
   })
   await stage.saw('a2/1')
   t.same(stage.seen, ['a1/1', 'ended', 'a1/1', 'a2/1'])

@@ -60,7 +60,7 @@ t.test('a stopped group skips, and keeps the letter of an interrupted attempt', 
 t.test('a hung handler is told to stop', async t => {
   const { stage, skip } = await openStage(t, 'a1', 'a2')
   await stage.lockFor(3000)
-  stage.start({}, async ({ offset }, { abandoned }) => offset === 0 && await once(abandoned, 'abort'))
+  stage.start({}, async ({ offset }, { cutoff }) => offset === 0 && await once(cutoff, 'abort'))
   await stage.saw('a1/1')
   await skip(0)
   await stage.saw('a2/1')

@@ -66,14 +66,14 @@ t.test('retries that hang leave half of the handlers to a healthy key', async t 
   const stage = await openStage(t, 6, 12)
   await stage.send(['healthy'])
   let [hanging, served] = [0, 0]
-  const consumer = stage.start({ concurrency: 6 }, async ({ value, attempt }, { signal }) => {
+  const consumer = stage.start({ concurrency: 6 }, async ({ value, attempt }, _context, closing) => {
     if (String(value) === 'healthy') {
       if (hanging >= 3) served++
       return await stage.send(['healthy'])
     }
     if (attempt === 1) throw new Error('timed out')
     hanging++
-    await once(signal, 'abort')
+    await once(closing, 'abort')
   })
   await until(() => served >= 20)
   t.equal(hanging, 3)

@@ -48,7 +48,7 @@ test('a timeout fails the attempt, and a dead letter claims no time of a first f
   await stage.send(['a1', 'a2'])
   stage.start(
     { timeout: '20ms', retries: 1 },
-    ({ offset }, { signal }) => offset === 0 && sleep(hourMs, 0, { signal })
+    ({ offset }, { cutoff }) => offset === 0 && sleep(hourMs, 0, { signal: cutoff })
   )
   await stage.saw('a2/1')
   t.same([stage.seen, stage.errors.map(({ code }) => code)], [['a1/1', 'a1/2', 'a2/1'], ['TIMEOUT', 'TIMEOUT']])
@@ -60,9 +60,9 @@ test('a timeout fails the attempt, and a dead letter claims no time of a first f
 test('the key of a handler that overruns its timeout waits for it', async (t, stage) => {
   await stage.lockFor(hourMs)
   await stage.send(['a1', 'a2'])
-  stage.start({ timeout: '20ms', concurrency: 2 }, async ({ offset }, { signal }) => {
+  stage.start({ timeout: '20ms', concurrency: 2 }, async ({ offset }, { cutoff }) => {
     if (offset > 0) return
-    await once(signal, 'abort')
+    await once(cutoff, 'abort')
     await sleep(1200)
     stage.seen.push('returned')
   })
@@ -74,12 +74,11 @@ test('a handler that never ends is abandoned, and frees its slot', async (t, sta
   await stage.send(['a1'])
   const consumer = stage.start(
     { orderBy: 'none', timeout: '20ms' },
-    ({ attempt }, { abandoned }) =>
-      attempt === 1 && new Promise(() => abandoned.addEventListener('abort', () => stage.seen.push('abandoned')))
+    ({ attempt }) => attempt === 1 && new Promise(() => {})
   )
   await stage.saw('a1/2')
   await consumer.close()
-  t.same(stage.seen, ['a1/1', 'abandoned', 'a1/2'])
+  t.same(stage.seen, ['a1/1', 'a1/2'])
   t.match(stage.errors, [{ code: 'TIMEOUT', message: /may still be running/ }])
 })
 

@@ -12,7 +12,7 @@ import { txnOffsetCommit } from '../../../src/protocol/apis/txn-offset-commit.ts
 import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { until } from '../../support/until.ts'
 import type { Prefix } from '../kit/copies.ts'
-import type { Clients } from '../kit/installation.ts'
+import { type Clients, keyOption } from '../kit/installation.ts'
 import { firstPartition, isAccepted } from '../kit/offsets.ts'
 import type { Handles, ProducerIdentity } from './contents.ts'
 import { dayMs, storeJobs } from './jobs.ts'
@@ -166,7 +166,7 @@ export class Store {
     const ids: Record<string, string> = {}
     for (const [value, delay] of Object.entries(delays)) {
       const message = { topic, key: 'key', value, headers: { trace: value } }
-      ids[value] = (await delayed.produceDelayedAfter(message, delay, { ownId: `own-${value}` })).id
+      ids[value] = (await delayed.produceDelayedAfter(message, delay, keyOption(this.#clients.sdk, `own-${value}`))).id
     }
     await delayed.reschedule(ids['rescheduled']!, Date.now() + 1.5 * dayMs)
     await delayed.cancel(ids['cancelled']!)

@@ -7,7 +7,7 @@ import { readTopic } from '../0.1.0-second/contents.ts'
 import { dayMs } from '../0.1.0-second/jobs.ts'
 import { createTopic } from '../0.1.0-second/store.ts'
 import type { Checks, Prefix } from '../kit/copies.ts'
-import type { Clients } from '../kit/installation.ts'
+import { type Clients, keyOption } from '../kit/installation.ts'
 import { commit } from '../kit/offsets.ts'
 
 export interface MessageHandles {
@@ -41,17 +41,18 @@ async function storePrices (clients: Clients, prefix: Prefix): Promise<void> {
 async function storeConditions (clients: Clients, prefix: Prefix): Promise<void> {
   const topic = await createTopic(clients, `${prefix}-chains`)
   const messages = [
-    ['held', 0, { ownId: 'held', hold: '7d' }],
-    ['expiring', 0, { ownId: 'expiring', hold: '1d' }],
-    ['reminder', 1, { ownId: 'reminder', hold: '7d', priority: 3 }],
-    ['welcome', '1d', { ownId: 'welcome', release: 'reminder' }],
-    ['unpaid', '30d', { ownId: 'unpaid' }],
-    ['paid', '1d', { ownId: 'paid', cancel: 'unpaid' }],
-    ['draft', '1d', { ownId: 'letter' }],
-    [letter, '1d', { ownId: 'letter', replace: true }]
+    ['held', 0, { name: 'held', hold: '7d' }],
+    ['expiring', 0, { name: 'expiring', hold: '1d' }],
+    ['reminder', 1, { name: 'reminder', hold: '7d', priority: 3 }],
+    ['welcome', '1d', { name: 'welcome', release: 'reminder' }],
+    ['unpaid', '30d', { name: 'unpaid' }],
+    ['paid', '1d', { name: 'paid', cancel: 'unpaid' }],
+    ['draft', '1d', { name: 'letter' }],
+    [letter, '1d', { name: 'letter', replace: true }]
   ] as const
-  for (const [value, delay, options] of messages) {
-    await clients.sdk.delayedProducer().produceDelayedAfter({ topic, value }, delay, { ...options, partitionBy: 'anna' })
+  for (const [value, delay, { name, ...options }] of messages) {
+    const conditions = { ...keyOption(clients.sdk, name), ...options, partitionBy: 'anna' }
+    await clients.sdk.delayedProducer().produceDelayedAfter({ topic, value }, delay, conditions)
   }
 }
 

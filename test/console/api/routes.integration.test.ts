@@ -379,9 +379,9 @@ t.test('a held message is replaced and released, and releases the next of its ch
     { state: 'held', delayName: 'a', releases: 'b' }
   ])
   t.equal((await api(`POST /topics/chain/delayed/${old}/release`)).status, 409)
-  t.match(await ok('POST /topics/chain/delayed/name:a/release?partitionBy=order'), { state: 'waiting' })
+  t.match(await ok('POST /topics/chain/delayed/name:a/release'), { state: 'waiting' })
   await until(async () => (await ok(`GET /topics/chain/delayed/${last}`)).state === 'waiting')
-  for (const query of ['priority=1', 'hold=1h', 'cancel=a&partition=0', 'delayName=a&release=b']) {
+  for (const query of ['priority=1', 'hold=1h', 'cancel=a&partition=0', 'delayName=a&release=b&cancel=c']) {
     t.equal((await api(`POST /topics/chain/messages?${query}`, 'x')).status, 400, query)
   }
 })

@@ -88,11 +88,12 @@ await t.test('without a registry, a search says what it could not read', async t
   const late = [...Array(1001).fill(lamp), lamps.avro.value]
   await connect(t, bare).producer().sendBatch(late.map(value => ({ topic: 'late', value })))
   for (const [topic, query, ...expected] of [
-    ['avro', 'contains=book', 200, 'UNDECODED_MESSAGE'],
-    ['avro', 'json=price=20', 200, 'UNDECODED_MESSAGE'],
+    ['avro', 'contains=book&undecoded=skip', 200, 'UNDECODED_MESSAGE'],
+    ['avro', 'json=price=20&undecoded=skip', 200, 'UNDECODED_MESSAGE'],
     ['avro', 'json=price=20&undecoded=fail', 503, undefined],
+    ['avro', 'json=price=20', 503, undefined],
     ['json', 'json=price=20', 200, undefined],
-    ['late', 'json=price=20', 200, 'UNKNOWN'],
+    ['late', 'json=price=20&undecoded=skip', 200, 'UNKNOWN'],
     ['late', '', 200, undefined]
   ]) {
     const { status, headers } = await api(`GET /topics/${topic}/messages/export?${query}`)

@@ -368,7 +368,8 @@ export class Model {
     return idempotencyKey === undefined
       ? undefined
       : this.jobs.find(job =>
-        job.plan.topic === topic && job.plan.idempotencyKey === idempotencyKey && job.state !== 'cancelled' && this.#exists(job)
+        job.plan.topic === topic && job.plan.idempotencyKey === idempotencyKey && job.state !== 'cancelled' &&
+        this.#exists(job)
       )
   }
 

@@ -134,7 +134,7 @@ export const stopTask = (client: Client): Promise<void> => runTask(client, clien
 
 async function actAsHandler (client: Client, run: JobContext, token: string): Promise<void> {
   const { dice } = client
-  const { job: { id, ttrMs }, signal } = run
+  const { job: { id, ttrMs }, cutoff: signal } = run
   await children(client, client.learn(id), run)
   await client.yield(dice.pick([0, 2, 8]))
   if (dice.chance(0.1)) await put(client)

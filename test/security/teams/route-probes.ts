@@ -193,7 +193,9 @@ async function filled (teams: Teams, path: string, { job, spoils }: Details): Pr
     await asBlue(`POST /groups/${topic}/reset`, { to: 'latest', topic })
   }
   if (path.endsWith('/kick')) await asBlue(`POST /jobs/${await putSecret(scene.admin, blue)}/bury`)
-  if (path.includes('/idempotency-keys/')) await asBlue(`POST /tubes/${blue}/jobs?idempotencyKey=${values.idempotencyKey}`, 'secret')
+  if (path.includes('/idempotency-keys/')) {
+    await asBlue(`POST /tubes/${blue}/jobs?idempotencyKey=${values.idempotencyKey}`, 'secret')
+  }
   if (path.includes('/schedules/')) {
     const [kind, field] = path.startsWith('/tubes') ? ['tubes', 'body'] : ['topics', 'value']
     await asBlue(`PUT /${kind}/${blue}/schedules/rare`, { ...schedule, [field]: 'secret' })

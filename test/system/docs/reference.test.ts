@@ -45,7 +45,7 @@ const leavesOf = (command: Command, name: string): Array<{ command: Command, nam
     : command.commands.flatMap(inner => leavesOf(inner, `${name} ${inner.name()}`))
 
 t.test('each command has a section that describes its flags, or links to them', async t => {
-  const otherNames = section(commands, '## Other names')
+  const otherNames = section(commands, '## Names from Go-Queue, delaygo and Kafka')
   const leaves = leavesOf(buildProgram(), 'ringmq')
   const otherCommands = found(otherNames, /`([a-z]+-[a-z]+)`/g).map(name => `ringmq ${name}`)
   hasAll(t, 'commands', leaves.map(({ name }) => name), [...found(commands, /^### (.*)/gm), ...otherCommands])

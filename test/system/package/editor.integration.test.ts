@@ -118,18 +118,18 @@ const safe = [
   'producer.send({ ...message, delay: asDuration(process.env.DELAY) })',
   ...[['consumer', 'forEach'], ['retryingConsumer', 'forEach'], ['shareConsumer', 'run']].map(([name, start]) =>
     `client.${name}({ ...ofGroup, deserializers: { value: parse } })` +
-    `.${start}(skipTombstones(async ({ value, offset }, { signal }) => is<number>()(signal && value.id + offset)))`
+    `.${start}(skipTombstones(async ({ value, offset }, context) => is<number>()(context && value.id + offset)))`
   ),
-  ...[['retryingConsumer', 'forEach'], ['retryingConsumer', 'run'], ['shareConsumer', 'run']].flatMap((
+  ...[['retryingConsumer', 'forEach'], ['shareConsumer', 'run']].flatMap((
     [name, start]
   ) => [
     `client.${name}(ofGroup).${start}((_, context) => is<mq.MessageContext>()(context))`,
-    `client.${name}(ofGroup).${start}((_, { postpone }: mq.RetryContext) => postpone('1s'))`,
+    `client.${name}(ofGroup).${start}((_, { postpone }: mq.MessageContext) => postpone('1s'))`,
     `client.${name}(ofGroup).${start}(skipTombstones((_, { postpone }) => postpone('1s')))`
   ]),
   'client.transactionalConsumer(ofGroup).forEach(skipTombstones(({ value }, tx) => { tx.send({ topic: "t", value }) }))',
   'new Task(queue, ofTopic).on("failed", ({ error }) => is<Error>()(asError(error)))',
-  'new Task(queue, { ...ofTopic, handler: async ({ id }: Order, { signal }) => signal ? id : 0 })' +
+  'new Task(queue, { ...ofTopic, handler: async ({ id }: Order, { cutoff }) => cutoff ? id : 0 })' +
   '.on("completed", ({ value, result }) => [is<Order>()(value), is<number>()(result)])',
   'client.deadLetters({ group: "g", topic: "t" }).withDeserializers({ value: parse }).show("0-1")' +
   '.then(letter => is<Order | null>()(letter!.value))',

@@ -62,7 +62,7 @@ export function drawProgram (seed: number, without: readonly string[] = []): Pro
     const kind = pick('each', 'batch', 'transactional', 'retrying', 'retrying', 'retrying', 'share', 'share')
     const [isRetrying, isShare] = [kind === 'retrying', kind === 'share']
     const hasNewNames = (isRetrying || isShare) && uses('policy', 0.8)
-    const hasOldNames = (isRetrying || isShare) && (!hasNewNames || uses('conflict', 0.2))
+    const hasRetryPolicy = isRetrying && (!hasNewNames || uses('conflict', 0.2))
     // Waits beyond the default maximum of 30 s get few retries, because virtual time is not free either.
     const waitMs = pick(500, 500, 4000, 4000, 12_000, 32_000)
     const hasCount = waitMs > 4000 || chance(0.5)
@@ -77,13 +77,12 @@ export function drawProgram (seed: number, without: readonly string[] = []): Pro
       orderBy: (isShare || kind === 'each') && chance(0.7) && 'key',
       mode: isRetrying && chance(0.45) && 'wait',
       retries: hasCount && (hasNewNames || isRetrying) && count(),
-      maxRetries: hasCount && hasOldNames && (isShare || uses('conflict', 0.3)) && count(),
+      maxRetries: hasCount && hasRetryPolicy && uses('conflict', 0.3) && count(),
       backOff: hasNewNames && waitMs,
       isBackOffFixed: hasNewNames && chance(0.3),
       timeout: hasNewNames && chance(0.5) && 2000,
-      retryDelay: hasOldNames && isShare && chance(0.7) && Math.min(waitMs, 12_000),
-      initialDelay: hasOldNames && isRetrying && chance(0.8) && waitMs,
-      maxDelay: hasOldNames && isRetrying && uses('conflict', 0.3) && 5000
+      initialDelay: hasRetryPolicy && chance(0.8) && waitMs,
+      maxDelay: hasRetryPolicy && uses('conflict', 0.3) && 5000
     })
   }
 

@@ -11,6 +11,7 @@ import { scheduler } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import type * as Sdk from '../../../src/client/index.ts'
 import type * as Jobs from '../../../src/jobs/index.ts'
+import { watchInterruptions } from '../../client/attempts/interruptions.ts'
 import { beginningMs } from '../../sim/broker-clock.ts'
 import type { ClientConnection, ClientNetwork } from '../../sim/client-network.ts'
 import type { Planned } from '../../sim/event-queue.ts'
@@ -27,6 +28,8 @@ export interface Host {
   readonly warnings: readonly string[]
   connect(): Sdk.RingMQ
   sleep(ms: number, signal?: AbortSignal): Promise<void>
+  /** Returns the signal that a stop or rebalance aborts, for a message of a retrying or share consumer. */
+  interruptionOf(message: object): AbortSignal
   /** Lets the SDK repeat the warnings that it gives only once in a process. */
   forgetWarnings(): void
   /** Ends the network's occasional long delays, for a program whose model needs exact times. */
@@ -126,7 +129,12 @@ export async function openHost (root: string): Promise<Simulate> {
   const { forget: forgetWarnings } = await load('src/client/warnings.ts')
   hooks.deregister()
   // Loading takes real time, so the modules that the product loads late must be there from the start.
-  await Promise.all([...globSync('src/client/**/*.ts', { cwd: root }), 'src/net/kafka/lazy-routes.ts'].map(load))
+  const modules = await Promise.all(
+    [...globSync('src/client/**/*.ts', { cwd: root }), 'src/net/kafka/lazy-routes.ts'].map(load)
+  )
+  const exported = Object.assign({}, ...modules)
+  // In a release without these parts, each handler has that signal in its context.
+  const interruptionOf = exported.MessageAttempt && watchInterruptions(undefined, exported)
   const sdk: typeof Sdk = await load('src/client/index.ts')
   await import('node:sqlite')
   const jobs: typeof Jobs = await load('src/jobs/index.ts')
@@ -171,6 +179,7 @@ export async function openHost (root: string): Promise<Simulate> {
       jobs,
       warnings,
       forgetWarnings,
+      interruptionOf,
       steadyNetwork: () => {
         network.lateShare = 0
       },

@@ -1,5 +1,12 @@
 /** The consumers of one group of a program. Their handlers react as the messages say, and record each call. */
-import type { ConsumedMessage, Consumer, RingMQ, RingMQError, WorkContext } from '../../../src/client/index.ts'
+import type {
+  ConsumedMessage,
+  Consumer,
+  MessageContext,
+  RingMQ,
+  RingMQError,
+  WorkContext
+} from '../../../src/client/index.ts'
 import type { GroupHistory, Handling, History, Member } from './history.ts'
 import type { Host } from './host.ts'
 import { pattern, postponeMs, type Reaction, type TopicName } from './program.ts'
@@ -9,7 +16,7 @@ export const receiptTopic = 'receipts'
 export const idOf = ({ headers }: ConsumedMessage): number => Number(headers.id)
 
 type Controls = Pick<Consumer, 'pause' | 'resume' | 'seek'>
-type Context = WorkContext & { readonly postpone?: (ms: number) => Promise<void> }
+type Context = (WorkContext & { readonly postpone?: undefined }) | MessageContext
 
 interface Running {
   readonly member: Member
@@ -92,7 +99,7 @@ export class Members {
       maxMessages: group.maxMessages,
       topics: group.topics.map(one => one === 'pattern' ? pattern : one)
     }
-    const { timeout, retryDelay, backOff: ms } = group
+    const { timeout, backOff: ms } = group
     const policy = given({
       retries: group.retries,
       timeout,
@@ -102,15 +109,7 @@ export class Members {
       await this.#react(running, [message], this.#begin(running, [message]), context)
     if (kind === 'share') {
       const topics = group.topics as TopicName[]
-      return await client.shareConsumer({
-        ...common,
-        ...policy,
-        topics,
-        orderBy,
-        retries: maxRetries,
-        backOff: retryDelay
-      })
-        .run(handle, { concurrency })
+      return await client.shareConsumer({ ...common, ...policy, topics, orderBy }).run(handle, { concurrency })
     }
     if (kind === 'retrying') {
       const retry = given({ mode, initialDelay, maxDelay, maxRetries })
@@ -178,11 +177,14 @@ export class Members {
       return await context.postpone(postponeMs)
     }
     const hangs = reaction === 'hang' && timeout !== undefined
-    if (hangs) await host.sleep(10 * timeout, context.signal)
+    const signal = 'signal' in context
+      ? context.signal
+      : AbortSignal.any([context.cutoff, host.interruptionOf(message)])
+    if (hangs) await host.sleep(10 * timeout, signal)
     else await host.sleep(reaction === 'slow' || reaction === 'slow-throw' ? slowMs : quickMs)
-    if (reaction === undefined || reaction === 'slow' || (hangs && !context.signal.aborted)) return end('done')
+    if (reaction === undefined || reaction === 'slow' || (hangs && !signal.aborted)) return end('done')
     const isLate = hangs && host.nowMs - calls[0]!.beganMs > timeout - 1
-    const isUndone = calls.length > 1 || (context.signal.aborted && !isLate)
+    const isUndone = calls.length > 1 || (signal.aborted && !isLate)
     if (reaction === 'pause') {
       this.setPaused(true, message.topic, message.partition, [running])
       host.sleep(pauseMs).then(() => this.setPaused(false, message.topic, message.partition, [running]))

@@ -49,7 +49,6 @@ export interface Group {
   /** Passes `backOff` as a function that always returns it. */
   readonly isBackOffFixed?: boolean
   readonly timeout?: number
-  readonly retryDelay?: number
   /** These three, and `maxRetries`, go into a retrying consumer's option `retry`. */
   readonly mode?: 'wait'
   readonly initialDelay?: number

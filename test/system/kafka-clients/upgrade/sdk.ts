@@ -8,7 +8,7 @@ export const sdkClient: GroupClient = {
 
   async join ({ broker, topic }, group, reading) {
     const { RingMQ } = (await importBridge()).client
-    const client = new RingMQ({ brokers: broker.split(','), timeoutMs: 120_000 })
+    const client = new RingMQ({ brokers: broker.split(','), timeout: 120_000 })
     const member = new Member(async () => await client.close())
     client.consumer({
       group,

@@ -48,7 +48,7 @@ export async function upgradeTrial (t: Test, { clients, round, isShort }: TrialO
     })
   })
   const brokers = cluster.addresses
-  const sdk = new (await importBridge()).client.RingMQ({ brokers, timeoutMs: waitMsMax })
+  const sdk = new (await importBridge()).client.RingMQ({ brokers, timeout: waitMsMax })
   const raw = new ClusterClient({ addresses: brokers, answerMs: 30_000 })
   const topicNamed = (name: string): Topic => new Topic({ cluster, sdk, raw }, name, allPartitions.length)
   const [kept, expiring] = [topicNamed('kept'), topicNamed('expiring')]

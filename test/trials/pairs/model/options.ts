@@ -40,13 +40,8 @@ export function refusedField (
 }
 
 /** Returns the options of which the refusal of a consumer must name one. It is empty if they fit together. */
-export function refusedOptions (group: Group): string[] {
-  const { kind, retries, maxRetries, backOff } = group
-  const names = (['initialDelay', 'maxDelay', 'retryDelay'] as const).filter(name =>
-    backOff !== undefined && name in group
-  )
-  return kind === 'share' && retries !== undefined && maxRetries !== undefined ? [...names, 'maxRetries'] : names
-}
+export const refusedOptions = (group: Group): string[] =>
+  ['initialDelay', 'maxDelay'].filter(name => group.backOff !== undefined && name in group)
 
 /** The options of a consumer that another one outranks. The SDK must warn of each. */
 export const outrankedOptions = ({ retries, maxRetries, initialDelay = 0, maxDelay = Infinity }: Group): string[] => [
@@ -61,14 +56,14 @@ export function retriesOf ({ kind, retries, maxRetries, orderBy }: Group): numbe
 
 /** Returns the shortest and the longest wait for a retry. */
 export function waitAfter (group: Group, failures: number): readonly [minMs: number, maxMs: number] {
-  const { kind, backOff, isBackOffFixed, retryDelay = 1000, initialDelay = 2000 } = group
+  const { kind, backOff, isBackOffFixed, initialDelay = 2000 } = group
   const doubled = (firstMs: number, msMax: number): number => Math.min(firstMs * 2 ** (failures - 1), msMax)
   const hourMs = 3_600_000
   if (kind !== 'retrying' && kind !== 'share') return [0, Infinity]
   if (backOff !== undefined && isBackOffFixed === true) return [backOff, backOff]
   if (backOff !== undefined) return [doubled(backOff, hourMs), 1.25 * doubled(backOff, hourMs)]
   const ms = kind === 'share'
-    ? doubled(retryDelay, 30_000)
+    ? doubled(1000, 30_000)
     : doubled(initialDelay, group.maxDelay ?? (initialDelay > 30_000 ? hourMs : 30_000))
   return [ms, ms]
 }

@@ -1,0 +1,28 @@
+/** Handlers of retrying and share consumers get no sign of a stop or rebalance, so tests read it from the SDK's parts. */
+import type { Test } from 'tap'
+import type * as Attempts from '../../../src/client/attempts/message-attempt.ts'
+import type * as Handlers from '../../../src/client/consumer/partition-handlers.ts'
+
+type Parts = typeof Attempts & typeof Handlers
+
+/** @returns a function that gives the signal after which an error of a message's handler uses up no retry */
+export function watchInterruptions (
+  t: Pick<Test, 'teardown'> | undefined,
+  { MessageAttempt, PartitionHandlers }: Pick<Parts, 'MessageAttempt' | 'PartitionHandlers'>
+): (message: object) => AbortSignal {
+  const signals = new WeakMap<object, AbortSignal>()
+  const [{ enter }, { run }] = [PartitionHandlers.prototype, MessageAttempt.prototype]
+  PartitionHandlers.prototype.enter = function () {
+    signals.set(this.over, this.context.signal)
+    enter.call(this)
+  }
+  MessageAttempt.prototype.run = function (work, message) {
+    signals.set(message, this.over === undefined ? this.signal : signals.get(this.over)!)
+    return run.call(this, work as never, message)
+  }
+  t?.teardown(() => {
+    PartitionHandlers.prototype.enter = enter
+    MessageAttempt.prototype.run = run
+  })
+  return message => signals.get(message)!
+}
