@@ -48,7 +48,7 @@ const commands: Array<[replacement: string, line: string]> = [
   ['--client-threads', 'bench produce --duration 1s --threads 1']
 ]
 
-const requests: Array<[replacement: string, line: string, body?: unknown]> = [
+const requests: Array<[replacement: string, line: string, body?: string | object]> = [
   ['idempotencyKey', 'POST /tubes/orders/jobs?ownId=a', 'x'],
   ['idempotencyKey', 'POST /flows', { tube: topic, body: 'x', ownId: 'a' }],
   ['idempotency-keys', 'GET /tubes/orders/own-ids/a'],

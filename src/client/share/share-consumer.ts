@@ -1,14 +1,7 @@
 /** The public API of the consumer for share groups. The first call loads the implementation. */
 import { isRegExp } from '../../base/host/realms.ts'
 import { consumerWaitDaysMax } from '../../protocol/domain/dead-letters.ts'
-import {
-  type CallOptions,
-  type Duration,
-  durationMs,
-  requireKnownOptions,
-  requireObject,
-  requireTopics
-} from '../arguments.ts'
+import { type CallOptions, type Duration, requireKnownOptions, requireObject, requireTopics } from '../arguments.ts'
 import type { MessageAttempt } from '../attempts/message-attempt.ts'
 import {
   checkedBackOff,
@@ -172,9 +165,7 @@ function checkedOptions (options: ShareConsumerOptions<unknown, unknown>): Share
   if (![undefined, 'key', 'none'].includes(orderBy)) throw invalidArgument('orderBy', orderBy, 'key or none')
   if (retries !== undefined && retries !== Infinity) checkedRetries('retries', retries)
   const waits = backOff === undefined ? undefined : checkedBackOff(backOff, consumerWaitDaysMax)
-  const first = typeof backOff === 'function' ? undefined : backOff
-  const firstWaitMs = first === undefined ? undefined : durationMs(first) ?? Infinity
   const timeoutMs = checkedTimeoutMs(timeout)
   const onGiveUp = checkedOnGiveUp(options.onGiveUp)
-  return { group, topics, start, isolation, onError, onGiveUp, orderBy, retries, waits, firstWaitMs, timeoutMs }
+  return { group, topics, start, isolation, onError, onGiveUp, orderBy, retries, waits, timeoutMs }
 }
