@@ -19,7 +19,7 @@ export interface LogConfig {
   readonly retentionMs: number
   /** -1 means no size limit. */
   readonly retentionBytes: number
-  /** Whether the topic is compacted. During an upgrade, this affects the end offset that clients are told. */
+  /** Whether the topic is compacted. In an old log, this affects the end offset that clients are told. */
   readonly isCompacted: boolean
   /** Undefined if the topic has never been tiered. */
   readonly archive?: ArchiveConfig | undefined

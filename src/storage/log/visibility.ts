@@ -33,23 +33,15 @@ export class Visibility {
   /** The log's own array of segments, not a copy, so it is always current. */
   readonly #segments: readonly Segment[]
   readonly #openTransactions: OpenTransactions
-  readonly #savesSpans: () => boolean
   #logStart = 0 as Offset
   #start = 0 as Offset
   #failedSearches = 0
 
-  constructor (
-    disk: Disk,
-    directory: string,
-    segments: readonly Segment[],
-    open: OpenTransactions = () => [],
-    savesSpans: () => boolean = () => false
-  ) {
+  constructor (disk: Disk, directory: string, segments: readonly Segment[], open: OpenTransactions = () => []) {
     this.#disk = disk
     this.#directory = directory
     this.#segments = segments
     this.#openTransactions = open
-    this.#savesSpans = savesSpans
   }
 
   /** The end of the last client-visible batch below the log start. A consumer at this offset has missed nothing. */
@@ -101,16 +93,16 @@ export class Visibility {
     if (readTo !== logEndOffset) this.spans.forget(from, Infinity)
   }
 
-  /** Returns the spans for a checkpoint with this log start and synced end, if checkpoints may hold any. */
+  /** Returns the spans for a checkpoint with this log start and synced end. */
   spansToSave (logStartOffset: Offset, durable: LogPoint): Uint8Array | undefined {
-    return this.#savesSpans() ? encodeSpans(this.spans, this.#segments, { logStartOffset, durable }) : undefined
+    return encodeSpans(this.spans, this.#segments, { logStartOffset, durable })
   }
 
   /** Records what a read has found, unless its segment has changed since the read was planned. */
   noteSeen ({ fileId, version, spans }: SeenSpans, highWatermark: Offset): void {
     const index = this.#segments.findIndex(segment => segment.version === version && segment.fileId === fileId)
     if (index < 0 || spans.at(-1)! > Math.min(highWatermark, this.#segments[index + 1]?.base ?? Infinity)) return
-    if (this.spans.add(spans)) this.hasUnsavedSpans = this.#savesSpans()
+    if (this.spans.add(spans)) this.hasUnsavedSpans = true
   }
 
   /** Replaces what is known about a segment's offsets. Call it in the step that puts a compacted copy into the log. */
@@ -118,7 +110,7 @@ export class Visibility {
     const segments = this.#segments
     this.spans.forget(segment.base, segments[segments.indexOf(segment) + 1]?.base ?? Infinity)
     this.spans.add(spans)
-    if (segments.some(({ size }) => size >= spanBytesMin)) this.hasUnsavedSpans = this.#savesSpans()
+    if (segments.some(({ size }) => size >= spanBytesMin)) this.hasUnsavedSpans = true
   }
 
   truncate (end: number): void {

@@ -1,6 +1,6 @@
 /**
- * The manifests that explain an archive's objects when the cluster cannot. Brokers write them from feature level
- * 17 on, and remove them a day after the last object of their topic's generation.
+ * The manifests that explain an archive's objects when the cluster cannot. Brokers remove them a day after the last
+ * object of their topic's generation.
  *
  * ```
  *  CLUSTER/notes/TOPIC_ID-GENERATION/topic/NUMBER-RANDOM.note        a TopicManifest

@@ -2,8 +2,7 @@
  * Computes the due times that a leader stores. See "Delays during a clock jump" in docs/internals/controller.md.
  *
  * A slot that goes by the machine's clock during an estimate keeps its mark, so in a later estimate it may be late, or
- * early if no clock may be right then. Version 0.6.0 ignores the mark. Jobs need none, because clients turn their dates
- * into durations.
+ * early if no clock may be right then. Jobs need none, because clients turn their dates into durations.
  */
 import type { Brand } from '../../base/brand.ts'
 import { clockToleranceMs, type UnconfirmedJump, type WallMs } from '../../base/timing/dates.ts'
@@ -21,23 +20,18 @@ export interface Due {
   readonly optional?: OptionalColumns | undefined
 }
 
-export interface ClockJump extends UnconfirmedJump {
-  /** Whether the cluster's feature level allows {@link jumpColumns}. */
-  readonly canStore: boolean
-}
-
 export const noJump: OptionalColumns = { beganMs: 0, otherBeganMs: 0 }
 
 /** Returns the columns by which a due time that counts from `beganMs` is corrected when the clock jump ends. */
-export function jumpColumns (beganMs: number, jump: ClockJump | undefined): OptionalColumns | undefined {
-  if (jump?.canStore !== true) return undefined
+export function jumpColumns (beganMs: number, jump: UnconfirmedJump | undefined): OptionalColumns | undefined {
+  if (jump === undefined) return undefined
   const isOther = (dateMs: number): boolean => Math.abs(dateMs - beganMs) > clockToleranceMs
   return { beganMs, otherBeganMs: Math.floor([jump.dateMs, jump.latestMs].find(isOther) ?? 0) }
 }
 
 /** Returns the columns of a slot that goes by the machine's clock, or undefined if no estimate is ahead of that. */
-export function machineColumns (jump: ClockJump | undefined): OptionalColumns | undefined {
-  if (jump?.canStore !== true || !jump.leadMs) return undefined
+export function machineColumns (jump: UnconfirmedJump | undefined): OptionalColumns | undefined {
+  if (!jump?.leadMs) return undefined
   return { beganMs: 0, otherBeganMs: jump.dateMs - jump.leadMs }
 }
 
@@ -48,7 +42,7 @@ export function machineColumns (jump: ClockJump | undefined): OptionalColumns | 
 export function dueAfter (
   delayMs: number,
   wallMs: WallMs,
-  jump: ClockJump | undefined,
+  jump: UnconfirmedJump | undefined,
   optional?: OptionalColumns
 ): Due {
   const beganMs = jump !== undefined && delayMs < jump.leftMs ? jump.dateMs : wallMs

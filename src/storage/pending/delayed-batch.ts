@@ -60,8 +60,6 @@ export class DelayedBatch {
   conditions: BatchCondition[] = []
   /** The cancels and releases that messages with a delay carry, if those are due already. */
   carried: BatchCondition[] = []
-  /** Whether any record has a cancel, release, replace, hold or priority header. */
-  hasConditions = false
   /** The idempotency keys of the batch's delayed records. No other pending message may have one of them. */
   idempotencyKeys: string[] = []
   /** The index of the record for each idempotency key. */
@@ -111,7 +109,6 @@ export class DelayedBatch {
     const baseMs = baseTimestampOf(batch, 0)
     this.delayed = 0
     this.firstDueMs = Infinity
-    this.hasConditions = false
     this.clear()
     // The [start, end) byte ranges in `payload` of the records without a delay. These records stay in the batch.
     const kept: number[] = []
@@ -132,7 +129,6 @@ export class DelayedBatch {
       if (terms.problem !== AppendProblem.none) return terms.problem
       const conditions = terms === this.schedule ? this.schedule.conditions : undefined
       if (conditions !== undefined) {
-        this.hasConditions = true
         const hasValue = hasValueAt(payload, keyAt)
         const problem = conditions.check(this.schedule, hasValue, delayMsMax)
         if (problem !== AppendProblem.none) return problem

@@ -19,10 +19,7 @@
  *  body       see body.ts
  * ```
  * Versions 3 and 4 are versions 1 and 2 with extension fields before the entries, see extension-fields.ts. Only `step`
- * batches and batches with optional columns use them, which needs feature level 13.
- *
- * Below feature level 8, `crashes` is 0 and no `change` sets it, because earlier versions read that byte as part of the
- * TTR.
+ * batches and batches with optional columns use them.
  *
  * Bodies come first because their number and length are known only when all are written. Each is thus copied only once.
  */

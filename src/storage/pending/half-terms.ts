@@ -13,7 +13,8 @@ import { AppendProblem } from '../../protocol/domain/append-problem.ts'
 import type { Header } from './header.ts'
 import { SlotState } from './slots.ts'
 import { isSchedule, type Terms } from './schedule.ts'
-import { type Deadline, type ClockJump, type Due, dueAfter } from './deadlines.ts'
+import { type Deadline, type Due, dueAfter } from './deadlines.ts'
+import type { UnconfirmedJump } from '../../base/timing/dates.ts'
 
 const checkAfterMsMax = 86_400_000
 const names = { transaction: Buffer.from('ringmq-transaction'), checkAfter: Buffer.from('ringmq-check-after-ms') }
@@ -28,13 +29,13 @@ export class HalfTerms implements Terms {
   /** When the broker first asks the producer group whether to commit or roll back the message. */
   dueMs: Deadline = 0
   optional: Due['optional']
-  readonly #jump: ClockJump | undefined
+  readonly #jump: UnconfirmedJump | undefined
   readonly #defaultMs: number
   #isMalformed = false
   #isDelayed = false
 
   /** @param defaultMs  how long until producers are asked about an undecided message, unless its header sets that */
-  constructor (defaultMs: number, jump?: ClockJump) {
+  constructor (defaultMs: number, jump?: UnconfirmedJump) {
     this.#jump = jump
     this.#defaultMs = defaultMs
   }

@@ -1,7 +1,6 @@
 /**
- * The optional fields of pending messages and jobs, available from feature level 13 on. A value of 0 or '' means "not
- * set". The log and snapshots identify each field by a number, its tag, so a tag must never be reused. Tags range from
- * 1 to 52. Tags above 31 need feature level 14.
+ * The optional fields of pending messages and jobs. A value of 0 or '' means "not set". The log and snapshots identify
+ * each field by a number, its tag, so a tag must never be reused. Tags range from 1 to 52.
  */
 const numberTags = {
   /** For a message that is held until it is released, the delay from release to delivery, stored plus one. */
@@ -22,7 +21,7 @@ const numberTags = {
   perMs: 10,
   burst: 11,
   attemptsMax: 12,
-  /** The rate of each fairness key of a tube. These fields and `holdsKey` need feature level 17. */
+  /** The rate of each fairness key of a tube. */
   keyRate: 48,
   keyPerMs: 49,
   keyBurst: 50,
@@ -39,7 +38,7 @@ const numberTags = {
   lastTickMs: 20,
   /** 1 for a job that a schedule has put. Its idempotency key contains the scheduled time of that run. */
   isRun: 21,
-  /** 1 for a paused schedule. This field and the next three need feature level 14. */
+  /** 1 for a paused schedule. */
   isPaused: 22,
   /** 1 for a schedule whose body encodes whole jobs with their options, rather than just one job's body. */
   isPacked: 23,
@@ -50,19 +49,19 @@ const numberTags = {
   pack: 26,
   /** How long a job may stay buried. */
   keepFailedMs: 32,
-  /** 1 for a job that has lost its debounce id at its burial. This field needs feature level 15. */
+  /** 1 for a job that has lost its debounce id at its burial. */
   wasDebounced: 44,
-  /** How often a job's handler has postponed it. This field needs feature level 17. */
+  /** How often a job's handler has postponed it. */
   postponements: 52,
   /** 1 if a tube's rate limit is enforced over a sliding window. */
   isStrict: 33,
   /** How much of its time to run a reserved job has used; see partition/jobs/queue/inherited-reservations.ts. */
   usedTtrMs: 39,
-  /** The unconfirmed date from which the due time counts. A new due time clears it. It needs feature level 17. */
+  /** The unconfirmed date from which the due time counts. A new due time clears it. */
   beganMs: 46,
   /**
    * The other date that may have been right at `beganMs`, if a clock showed one. Without `beganMs`, it marks a slot
-   * that goes by the machine's clock instead of an estimate. Version 0.6.0 ignores it then.
+   * that goes by the machine's clock instead of an estimate.
    */
   otherBeganMs: 47
 } as const

@@ -18,7 +18,8 @@ import { parseDuration, timeMsMin } from '../../base/text/units.ts'
 import { Conditions } from './conditions.ts'
 import type { Header } from './header.ts'
 import { SlotState } from './slots.ts'
-import { type Deadline, type ClockJump, type Due, dueAfter, fixedDeadline, machineColumns } from './deadlines.ts'
+import { type Deadline, type Due, dueAfter, fixedDeadline, machineColumns } from './deadlines.ts'
+import type { UnconfirmedJump } from '../../base/timing/dates.ts'
 
 const levelsMs = delayLevels.map(level => parseDuration(level)!)
 
@@ -68,7 +69,7 @@ export class Schedule implements Terms {
   /** The message's cancel, release, replace, hold and priority headers, or undefined if it has none. */
   conditions: Conditions | undefined
   problem: AppendProblem = AppendProblem.none
-  jump: ClockJump | undefined
+  jump: UnconfirmedJump | undefined
 
   begin (): void {
     this.dueMs = this.delayMs = fixedDeadline(none)

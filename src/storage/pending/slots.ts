@@ -47,7 +47,7 @@ export const SlotState = {
   limits: 13,
   /** The stored response to a call, so that a retry does not take effect twice. It expires at its due time. */
   receipt: 14,
-  /** What a fairness key has used of a slow key rate. Its allowance is whole at the due time. It needs level 18. */
+  /** What a fairness key has used of a slow key rate. Its allowance is whole at the due time. */
   keyUsage: 15
 } as const
 export type SlotState = typeof SlotState[keyof typeof SlotState]

@@ -83,7 +83,6 @@ class ExtentRepair {
         message: `${loss.message}, and the store has noted its deletion`
       }))
     }
-    if (!this.#request.mayRepair) return losses
     const left: ArchiveLoss[] = []
     for (const loss of losses) {
       const remains = ({ start, end }: Range, reason: string, isHole = false): void => {

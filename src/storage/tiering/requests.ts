@@ -15,7 +15,6 @@ export interface Sharers {
   readonly keepers?: ReadonlyArray<readonly number[]>
   /** Whether any replica on this broker has extents, or may have some and is not open. */
   readonly mayHaveHistory: boolean
-  readonly featureLevel: number
 }
 
 export interface LocalSegment {
@@ -49,7 +48,7 @@ export interface Comparison {
   readonly doubted: readonly string[]
 }
 
-/** What decides a removal from `levelFor.grace` on. It has either `log` or `generation`. */
+/** What decides a removal. It has either `log` or `generation`. */
 export interface RemovalFacts {
   /** The committed deletions. */
   readonly ends: Readonly<Partial<Record<DeletionReason, number>>>
@@ -98,7 +97,6 @@ export interface ArchiveRequests {
   readonly existence: Comparison
   /** Also repairs what it can. The messages below `start` are deleted. */
   readonly check: Comparison & {
-    readonly mayRepair: boolean
     readonly allExtents: readonly ArchiveExtent[]
     /** The folder of the log, and its committed part. */
     readonly directory: string

@@ -2,8 +2,8 @@
  * Tells the cluster's store from a copy of it, such as the old store after a move. A copy has all the markers that
  * existed when it was made, so these checks look for something newer.
  *
- * From feature level 17 on, each broker registers a checksum of its `archive.store`, its *tag*. It refuses a store in
- * which a majority of the brokers has another tag, and has not answered its own.
+ * Each broker registers a checksum of its `archive.store`, its *tag*. It refuses a store in which a majority of the
+ * brokers has another tag, and has not answered its own.
  */
 import { markerFolder, markerText, partsOfName } from '../../protocol/domain/archive.ts'
 import type { Store } from '../objects/store.ts'

@@ -1,7 +1,7 @@
 /**
- * Lets a store prove that it has received a partition's uploads, even if it has lost their objects since. From feature
- * level 18 on, each upload writes its end offset to `CLUSTER/notes/TOPIC_ID-GENERATION/PARTITION/uploads.counter`,
- * before the log names the upload. An older copy of the store has a lower counter than the log's last extent.
+ * Lets a store prove that it has received a partition's uploads, even if it has lost their objects since. Each upload
+ * writes its end offset to `CLUSTER/notes/TOPIC_ID-GENERATION/PARTITION/uploads.counter`, before the log names the
+ * upload. An older copy of the store has a lower counter than the log's last extent.
  *
  * A counter that is missing, damaged or too low proves nothing, and the data objects decide. It is neither a manifest
  * nor a mark, so removal leaves it alone until it clears the generation's notes.

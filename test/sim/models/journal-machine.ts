@@ -99,7 +99,6 @@ export class JournalMachine {
       threads: 1,
       burstFactor: 3,
       random: this.#random,
-      isAllowed: () => true,
       onRecord: groups => {
         this.journaledGroups += groups
       },

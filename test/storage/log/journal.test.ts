@@ -28,7 +28,6 @@ class Folder {
   disk = new FaultyDisk({ random: seededRandom(1), keepsFailedExtents: true })
   journals!: ThreadJournals
   hosts: LogHost[] = []
-  isAllowed = true
   resources = { threads: 1, burstFactor: 1, share: wholeShare, copiesOnWrite: async () => false }
   readonly records: number[] = []
   readonly pool = new BlockPool(1 << 20, 4096)
@@ -62,7 +61,6 @@ class Folder {
       ...this.resources,
       random: seededRandom(this.#run),
       findGroups,
-      isAllowed: () => this.isAllowed,
       onRecord: groups => this.records.push(groups),
       onFailure: () => {}
     })
@@ -479,9 +477,6 @@ for (const reason of ['could not remove its dirty marker', 'is still open'] as c
 
 const withoutJournal: Readonly<Record<string, (folder: Folder) => void>> = {
   'for two logs': folder => folder.hosts.splice(2),
-  'below its feature level': folder => {
-    folder.isAllowed = false
-  },
   'on a nearly full disk': folder => {
     folder.disk.capacity = 100_000
   }

@@ -35,7 +35,7 @@ import { FaultyDisk } from '../disk/faulty-disk.ts'
 
 const timeoutMs = Number(process.env.LOG_PATIENCE_MS ?? 10_000)
 
-export interface OpenInput extends Pick<LogOptions, 'onExpired' | 'onLoss' | 'unmarked' | 'savesSpans'> {
+export interface OpenInput extends Pick<LogOptions, 'onExpired' | 'onLoss' | 'unmarked'> {
   readonly clock?: Clock
   readonly directory: string
   readonly disk: Disk

@@ -170,7 +170,7 @@ t.test('a thread removes its own ended journals, and the first thread those of e
 })
 
 function journalsOn (disk: FaultyDisk, run: number, thread: number, burstFactor = 1): ThreadJournals {
-  const hooks = { isAllowed: () => true, onRecord: () => {}, onFailure: () => {} }
+  const hooks = { onRecord: () => {}, onFailure: () => {} }
   return new ThreadJournals({
     disk,
     dataDir: '/d',

@@ -541,7 +541,6 @@ const journal: Story = async story => {
         threads: 1,
         burstFactor: 1,
         random: seededRandom(run),
-        isAllowed: () => true,
         onRecord: groups => story.note(`record of ${groups}`),
         onFailure: error => story.note(`failure ${String(error)}`)
       })

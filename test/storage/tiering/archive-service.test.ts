@@ -15,7 +15,6 @@ import type { Store } from '../../../src/storage/objects/store.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import { createMetrics, ThreadCounters, metrics } from '../../../src/runtime/metrics/metrics.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { replaceWhole } from '../../../src/storage/disk/checked-file.ts'
 import { MemoryDisk } from '../../../src/storage/disk/memory-disk.ts'
 import { MemoryStore } from '../../backup/memory-store.ts'
@@ -36,7 +35,6 @@ interface Options extends Partial<ArchiveServiceOptions> {
   readonly keepers?: number[][]
   /** The tag of each member's `archive.store`. */
   readonly tags?: number[]
-  readonly featureLevel?: number
 }
 
 function open (
@@ -66,8 +64,7 @@ function open (
     self,
     mayHaveHistory,
     brokers,
-    keepers,
-    featureLevel: options.featureLevel ?? levelFor.storePointer
+    keepers
   }
   /** Returns `ok` or the failure, without letting time pass. */
   const start = async (job: keyof typeof requests, request: unknown = requests[job]): Promise<string> => {
@@ -219,11 +216,9 @@ t.test('the store is copied with its markers, and one broker names another copy 
   t.match(await open(old, { ...second, self: 3 }).run('upload'), /^unshared: .*no current marker of b1, b2;/)
 })
 
-t.test('each broker mounts the same store at another path, before and after the upgrade is finished', async t => {
+t.test('each broker mounts the same store at another path, with markers from before brokers had tags', async t => {
   const [store, options] = [new MemoryStore(), { members, tags: [7, 8, 9] }]
-  for (const self of members) {
-    await open(store, { ...options, self, featureLevel: levelFor.storePointer - 1 }).run('announce')
-  }
+  for (const self of members) await open(store, { members, self }).run('announce')
   t.same([...store.objects.keys()], members.map(member => `c/brokers/${member}`))
   for (const self of members) await open(store, { ...options, self }).run('announce')
   for (const self of members) t.equal(await open(store, { ...options, self }).run('upload'), 'ok')

@@ -2,14 +2,13 @@
 import t from 'tap'
 import type { RunArchiveJob } from '../../../src/storage/tiering/requests.ts'
 import type { PartitionIndex, TopicId } from '../../../src/base/ids.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { ClosedLogs } from '../../../src/broker/archive/closed-logs.ts'
 import type { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
 import type { Replica } from '../../../src/replication/replica/replica.ts'
 
 function notesOf (log: { isNew: boolean, logEndOffset: number }): unknown[] {
   const notes: unknown[] = []
-  const metadata = { hasSeenController: true, byId: () => undefined, cluster: { featureLevel: levelFor.grace } }
+  const metadata = { hasSeenController: true, byId: () => undefined }
   const run = async (_job: string, request: unknown) => notes.push(request)
   const replica = { readable: true, log: { ...log, config: { archive: { isEnabled: true, generation: 1 } } } }
   new ClosedLogs(() => metadata as unknown as MetadataCache, run as unknown as RunArchiveJob)

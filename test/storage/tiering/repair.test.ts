@@ -46,8 +46,7 @@ function open (t: Test, log: string, aborted: readonly AbortedRange[] = []) {
   const checkLatest = markers.checkLatest.bind(markers, {
     self: 1,
     brokers: [],
-    mayHaveHistory: true,
-    featureLevel: 17
+    mayHaveHistory: true
   })
   const io = { store, disk, random: seededRandom(1), clock: systemClock, checkLatest }
   const directory = '/log'
@@ -85,7 +84,6 @@ function open (t: Test, log: string, aborted: readonly AbortedRange[] = []) {
         rows: allExtents.toReversed(),
         allExtents,
         doubted: [],
-        mayRepair: true,
         directory,
         segments
       }

@@ -3,7 +3,6 @@ import t from 'tap'
 import { systemClock } from '../../../src/base/clock.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import type { ArchiveExtent } from '../../../src/protocol/domain/archive.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { createMetrics, ThreadCounters } from '../../../src/runtime/metrics/metrics.ts'
 import { replaceWhole } from '../../../src/storage/disk/checked-file.ts'
@@ -17,9 +16,9 @@ const [folder, directory, counter] = ['aa-1/0/', '/log', 'c/notes/aa-1/0/uploads
 const oldCopy = /may be an old copy/
 
 /** Each job runs on a new service, as after a restart or a change of leader. Each upload has one message. */
-function open (featureLevel: number = levelFor.uploadCounter) {
+function open () {
   const [store, disk, random] = [new MemoryStore(), new MemoryDisk(systemClock), seededRandom(1)]
-  const sharers = { self: 1, mayHaveHistory: false, brokers: [{ member: 1, name: 'b1' }], featureLevel }
+  const sharers = { self: 1, mayHaveHistory: false, brokers: [{ member: 1, name: 'b1' }] }
   const options = { openStore: async () => store, clusterId: 'c', later: () => () => {}, disk, random }
   const run = async (job: string, request: object) =>
     await new ArchiveService({ ...options, clock: systemClock, metrics: new ThreadCounters(createMetrics(1), 0) })
@@ -117,10 +116,4 @@ t.test('a removal of all messages leaves the counter', async t => {
   await run('remove', { folder, end, facts })
   t.same(await Array.fromAsync(store.list(`c/${folder}`)), [])
   t.ok(store.objects.has(counter))
-})
-
-t.test('no counter is written while an earlier version may run', async t => {
-  const { upload, store } = open(levelFor.uploadCounter - 1)
-  await upload()
-  t.notOk(store.objects.has(counter))
 })

@@ -66,8 +66,6 @@ export interface ThreadJournalsOptions extends JournalOwner {
   /** How many times its usual memory and disk space the journal may take in a burst. */
   readonly burstFactor: number
   readonly random: RandomSource
-  /** Whether the cluster's feature level allows writing journals. Existing journals are replayed in any case. */
-  readonly isAllowed: () => boolean
   /** Whether overwriting a file in this folder may need new space. By default it does not. */
   readonly copiesOnWrite?: ((folder: string) => Promise<boolean>) | undefined
   /** Marks the data folder as using journals, via the thread that opened the folder. Undefined on that thread. */
@@ -144,7 +142,7 @@ export class ThreadJournals {
   /** Returns the journal if it is ready for use. If there is none, this may start to create one for later calls. */
   request (): Journal | undefined {
     if (this.#journal !== undefined) return this.#journal.isOpen ? this.#journal : undefined
-    if (this.#work === undefined && this.#ticks >= this.#createAtTick && this.#options.isAllowed()) {
+    if (this.#work === undefined && this.#ticks >= this.#createAtTick) {
       this.#delayCreation()
       this.#start(this.#create())
     }

@@ -140,7 +140,7 @@ const fillerOffsetsMax = 2 ** 31 - 1
 
 /**
  * Plans a read that returns a placeholder batch, which moves a client from `offset` past the broker-only batches up to
- * `end`. This is needed only during an upgrade, while the end offset that clients see still includes such batches. The
+ * `end`. This is needed only in an old log, while the end offset that clients see still includes such batches. The
  * plan counts as 0 bytes, so it does not make a waiting fetch respond early.
  */
 export function planFiller (offset: Offset, end: Offset, log: { termAt(offset: Offset): Term | undefined }): ReadPlan {

@@ -55,8 +55,6 @@ export interface LogOptions extends Pick<DamageOptions, 'onDamage' | 'hasOthers'
   readonly bootId?: string
   /** The journals through which logs share an fsync. Once a log has used them, always pass them, for recovery. */
   readonly journals?: ThreadJournals | undefined
-  /** Whether checkpoints may hold the log's visible spans. Default: no. */
-  readonly savesSpans?: (() => boolean) | undefined
   readonly onGroup?: OnGroup
   readonly onExpired?: OnExpired
   /**
@@ -161,7 +159,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   const unlogged = await readUnlogged(disk, directory, names)
   const { lost = [], skipped } = recovered
   const knownDamage = { saved: await readDamage(disk, directory, names), replayed: replayDamage, lost, skipped }
-  const visibility = new Visibility(disk, directory, segments, replay?.openTransactions, options.savesSpans)
+  const visibility = new Visibility(disk, directory, segments, replay?.openTransactions)
   await visibility.load(recovered, config.archive?.isEnabled === true ? replay?.archivedEnd?.() : undefined)
   const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0, options.spares, borrowingDisk)
   // After a crash, the epoch file's name may not be durable yet.

@@ -52,8 +52,6 @@ export class DamagedSegments {
   readonly suspects: Suspect[] = []
   /** The first damaged offset that the owner's state was built from. Such a state must not outlast the damage. */
   readonly replayedAt: Offset | undefined
-  /** The damage in the newest data that recovery has skipped. */
-  readonly skipped: LogDamage | undefined
   /** Called when there is a new suspect, or a newly damaged segment. */
   onWork: (() => void) | undefined
   readonly #options: DamageOptions
@@ -69,7 +67,6 @@ export class DamagedSegments {
     for (const damage of saved) this.#add(damage)
     for (const damage of lost) this.note(damage, true)
     for (const damage of [replayed, skipped]) if (damage !== undefined) this.note(damage)
-    this.skipped = skipped
     this.replayedAt = replayed?.offset
   }
 

@@ -24,7 +24,6 @@ export const update = keyed([{ key: 'k', value }])
 export class Machine {
   disk: FaultyDisk
   host!: LogHost
-  savesSpans = true
   config: Partial<LogConfig> = { segmentBytesMax: 500_000, indexIntervalBytes: 8000 }
   #boots = 0
   #descriptors: DiskFile[] = []
@@ -51,7 +50,7 @@ export class Machine {
 
   async open (): Promise<void> {
     const pool = new BlockPool(1 << 16)
-    this.host = await LogHost.open({ ...this.input, pool, savesSpans: () => this.savesSpans })
+    this.host = await LogHost.open({ ...this.input, pool })
   }
 
   /** @param meanwhile  runs while the log is closed */

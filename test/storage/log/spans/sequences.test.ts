@@ -2,7 +2,12 @@
 import t from 'tap'
 import type { Offset, Term } from '../../../../src/base/ids.ts'
 import type { SeenSpans } from '../../../../src/storage/log/reading/seen-spans.ts'
-import { checkpointPath, readCheckpoint } from '../../../../src/storage/log/recovery/checkpoint.ts'
+import {
+  bootHash,
+  Checkpoint,
+  checkpointPath,
+  readCheckpoint
+} from '../../../../src/storage/log/recovery/checkpoint.ts'
 import { segmentPath } from '../../../../src/storage/log/segments/segment.ts'
 import { gapBatch } from '../../../../src/protocol/record/gap-batch.ts'
 import { closeSegment, compact, directory, keyed } from '../compaction-kit.ts'
@@ -14,11 +19,14 @@ const backlog = [...messages(30), hidden, ...messages(169)]
 const backlogSpans = [0, 30, 31, 200]
 const firstPath = segmentPath(directory, 0, 'log')
 
+/** Returns a log whose checkpoint has no spans, as earlier versions wrote it. */
 async function forgetful (batches: readonly Uint8Array[]): Promise<Machine> {
   const machine = await Machine.with(batches)
-  machine.savesSpans = false
-  await machine.restart('stop')
-  machine.savesSpans = true
+  await machine.restart('stop', async () => {
+    const { state, sequence } = (await readCheckpoint(machine.disk, directory, 0))!
+    const boot = bootHash(machine.input.bootId)
+    await new Checkpoint(machine.disk, directory, boot, sequence).write({ ...state, spans: undefined }, true)
+  })
   return machine
 }
 
@@ -36,7 +44,7 @@ for (const how of ['stop', 'kill', 'power'] as const) {
   })
 }
 
-t.test('below the feature level nothing is saved, and the first read teaches the log', async t => {
+t.test('the first read teaches a log whose checkpoint has no spans', async t => {
   const machine = await forgetful(backlog)
   t.equal((await readCheckpoint(machine.disk, directory, 0))!.state.spans, undefined)
   await machine.checkpoint()
