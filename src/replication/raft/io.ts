@@ -51,7 +51,7 @@ export interface LogSnapshot {
 export interface RaftLinks {
   /** The members that are reported down. Raft reads them at its start, and then follows {@link Raft.peerStatus}. */
   readonly down: ReadonlySet<MemberId>
-  /** Whether the followers on all brokers rely on the links, so that a leader may send them fewer heartbeats. */
+  /** Whether a leader may send fewer heartbeats, because all its followers rely on the links. */
   readonly allRely: boolean
   /** Whether consumers may read from followers, which then need each high watermark soon. */
   readonly hasFollowerReads: boolean
@@ -142,8 +142,8 @@ export interface RaftIo {
   isLogLossMarked(): boolean
   /** Whether the leader may now begin to remove itself from the voters. If not, it asks again at each heartbeat. */
   mayLeave?(): boolean
-  /** Whether a transfer may seal the log. All members must understand that; they obey a seal whatever this returns. */
-  readonly maySeal?: (() => boolean) | undefined
+  /** Whether a transfer may seal the log. A member obeys a seal even without this. */
+  readonly maySeal?: boolean | undefined
   /** Whether a member's broker should lead only if no other can. This is a hint, and safety does not depend on it. */
   readonly isUnfit?: ((member: MemberId) => boolean) | undefined
   /** Whether this member should lead only if no other can, for a reason that the others do not know. */

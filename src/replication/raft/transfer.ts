@@ -127,7 +127,7 @@ export class Transfer {
   /** Only an entry of this term, or an earlier seal, rules out that a longer log of an older term is elected. */
   get #maySeal (): boolean {
     const { log, io } = this.#raft
-    return io.maySeal?.() === true && (this.#leader.hasInherited || log.endOffset > this.#leader.termStart)
+    return io.maySeal === true && (this.#leader.hasInherited || log.endOffset > this.#leader.termStart)
   }
 
   /**

@@ -40,12 +40,9 @@ const Code = {
   'reset-log': 9,
   'timeout-now': 10
 } as const satisfies Record<RaftMessage['kind'], number>
-/**
- * The code for an `append-entries` message that has an `edition` field (the version of a compacted log). Compaction
- * needs feature level 9, so older brokers never see this code.
- */
+/** The code for an `append-entries` message that has an `edition` field (the version of a compacted log). */
 const compactedCode = 11
-/** The code for a `timeout-now` that has a `sealedEnd`. Like the flag of an append, it needs feature level 16. */
+/** The code for a `timeout-now` that has a `sealedEnd`. */
 const sealedCode = 12
 
 function codeOf (message: RaftMessage): number {

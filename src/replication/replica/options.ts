@@ -27,7 +27,7 @@ export interface ReplicaOptions {
   /** Whether a member's broker is unfit to lead. */
   readonly isUnfit?: (member: MemberId) => boolean
   /** See {@link RaftIo.maySeal}. */
-  readonly maySeal?: (() => boolean) | undefined
+  readonly maySeal?: boolean | undefined
   readonly votes: ActorId
   /** The actor that manages this thread's connections to other brokers. */
   readonly peers: ActorId

@@ -59,7 +59,7 @@ type Snapshot = readonly [
   visibleStart?: Offset
 ]
 
-/** Returns the offset after the last client-visible batch that a snapshot covers. Older brokers omit it. */
+/** Returns the offset after the last client-visible batch that a snapshot covers. Old snapshots lack it. */
 export function visibleStartIn (bytes: Uint8Array): Offset | undefined {
   const snapshot = decode<Snapshot | unknown[]>(bytes)
   return snapshot[0] === form ? (snapshot as Snapshot)[3] : undefined

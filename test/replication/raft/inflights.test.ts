@@ -32,7 +32,7 @@ const limits = { inflightBytesMax: 12 * mib, inflightMessagesMax: 2, messageByte
 
 t.test('the groups of a thread share the capacity of a link', async t => {
   let nowMs = 0
-  const links = new ThreadLinks({ monotonicMs: () => nowMs, wallMs: () => 0 }, 50, () => 0)
+  const links = new ThreadLinks({ monotonicMs: () => nowMs, wallMs: () => 0 }, 50)
   const fill = (to = 2): Inflights => {
     const inflights = new Inflights(limits, links.windowTo(to as MemberId))
     while (!inflights.full) inflights.add(inflights.count + 1 as Offset, mib)
@@ -47,7 +47,7 @@ t.test('the groups of a thread share the capacity of a link', async t => {
 })
 
 t.test('small batches follow two small messages once they fill a large one', async t => {
-  const links = new ThreadLinks({ monotonicMs: () => 0, wallMs: () => 0 }, 50, () => 0)
+  const links = new ThreadLinks({ monotonicMs: () => 0, wallMs: () => 0 }, 50)
   const inflights = new Inflights(limits, links.windowTo(2 as MemberId))
   const sizes = []
   for (let batch = 1; batch <= 9; batch++) {
@@ -61,7 +61,7 @@ t.test('small batches follow two small messages once they fill a large one', asy
 
 t.test('the window fills a distant link, and builds no queue on a slow one', async t => {
   let nowMs = 0
-  const links = new ThreadLinks({ monotonicMs: () => nowMs, wallMs: () => 0 }, 50, () => 0)
+  const links = new ThreadLinks({ monotonicMs: () => nowMs, wallMs: () => 0 }, 50)
   /** Sends 100 messages, and returns the most that were in flight during the second half. */
   const stream = (roundTripMs: number, msPerMessage: number): number => {
     const inflights = new Inflights(limits, links.windowTo(2 as MemberId))

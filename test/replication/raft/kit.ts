@@ -134,7 +134,7 @@ export class Member implements RaftIo {
   accepts (): boolean {
     return true
   }
-  maySeal (): boolean {
+  get maySeal (): boolean {
     return this.options.seals === true
   }
   isLogLossMarked (): boolean {

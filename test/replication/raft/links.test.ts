@@ -176,7 +176,7 @@ t.test('a new group waits for its preferred leader, unless that is down', async 
 
 t.test("a thread's budgets spread a crowd, are bounded, and are free again later", async t => {
   let now = 0
-  const links = new ThreadLinks({ monotonicMs: () => now } as never, 50, () => 15)
+  const links = new ThreadLinks({ monotonicMs: () => now } as never, 50)
   const many = <T>(call: () => T): T[] => Array.from({ length: 10_000 }, call)
   const waits = many(() => links.queueCampaign())
   t.same([waits[31], waits[32], Math.max(...waits)], [0, 1, 99])

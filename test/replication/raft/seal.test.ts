@@ -45,7 +45,7 @@ for (const links of [undefined, unlimitedLinks]) {
       t.equal(kindsOf(group.at(2)), 'data leader-change')
     })
 
-    t.test('a successor that does not know the feature level yet obeys the seal', async t => {
+    t.test('a successor that would not seal itself obeys the seal', async t => {
       const group = started({ seals: false })
       group.at(1).options = { ...group.options, seals: true }
       transfer(group, 2)

@@ -3,7 +3,6 @@ import t from 'tap'
 import type { MemberId } from '../../../src/base/ids.ts'
 import { Urgency } from '../../../src/replication/replica/catch-up/borrower.ts'
 import type { RaftMessage } from '../../../src/replication/raft/messages.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { ThreadLinks } from '../../../src/replication/replica/pacing/thread-links.ts'
 import { Cluster, type ClusterOptions } from './kit.ts'
 import { Values, ValuesCluster } from './values.ts'
@@ -77,7 +76,7 @@ for (const isAnnounced of [false, true]) {
 
 t.test("a peer's return counts even if it is reported before the replica has read its vote", async t => {
   const member = 3 as MemberId
-  const links = new ThreadLinks({ monotonicMs: () => 0, wallMs: () => 0 }, 50, () => levelFor.health)
+  const links = new ThreadLinks({ monotonicMs: () => 0, wallMs: () => 0 }, 50)
   links.down.add(member)
   const cluster = new Cluster(
     {

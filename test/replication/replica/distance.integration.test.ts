@@ -1,7 +1,6 @@
 /** A follower that is far away or has a slow disk is caught up, and one that falls further behind is not. */
 import t from 'tap'
 import type { MemberId } from '../../../src/base/ids.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { ThreadLinks } from '../../../src/replication/replica/pacing/thread-links.ts'
 import type { RaftMessage } from '../../../src/replication/raft/messages.ts'
 import { ValuesCluster } from './values.ts'
@@ -15,7 +14,7 @@ async function open (initial: readonly number[]) {
     initial,
     timing: { lagMsMax },
     limits: { messageBytesMax: 1 << 20, inflightBytesMax: 4 << 20 },
-    links: new ThreadLinks(clock, 50, () => levelFor.health)
+    links: new ThreadLinks(clock, 50)
   })
   // Comparing all values after every message would take most of the time.
   cluster.watch = () => {}

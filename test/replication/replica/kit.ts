@@ -73,8 +73,8 @@ export interface ClusterOptions {
   /** Whether leaders may hold batches back. That needs `links`. */
   readonly lingers?: boolean
   readonly isUnfit?: (member: MemberId) => boolean
-  /** Whether the feature level allows repairs; by default it does. */
-  readonly repairs?: boolean
+  /** Whether the thread has its metadata, which repairs wait for; by default it has. */
+  readonly hasMetadata?: boolean
   readonly logLoss?: (node: { readonly member: number, readonly starts: number }) => 'maybe' | 'surely' | undefined
 }
 
@@ -279,7 +279,7 @@ export class Node<State extends DerivedState = DerivedState> {
         self: this.member,
         votes: votesId,
         peers: peersId,
-        maySeal: () => options.seals === true,
+        maySeal: options.seals === true,
         random: seededRandom(this.cluster.seed * 1000 + this.member * 10 + this.starts),
         timing: {
           tickMs: 50,
@@ -318,7 +318,7 @@ export class Node<State extends DerivedState = DerivedState> {
         },
         repair: {
           repairs,
-          isSupported: () => options.repairs !== false,
+          hasMetadata: () => options.hasMetadata !== false,
           onRepair: report => {
             this.repairs.push(report)
           }

@@ -4,7 +4,6 @@
  */
 import t from 'tap'
 import type { MemberId } from '../../../src/base/ids.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import type { RaftMessage } from '../../../src/replication/raft/messages.ts'
 import { lingerTuning } from '../../../src/replication/replica/pacing/broker-speed.ts'
 import { ThreadLinks } from '../../../src/replication/replica/pacing/thread-links.ts'
@@ -23,18 +22,17 @@ interface Options extends ClusterOptions {
   readonly everyMs?: number
   readonly copiesMin?: number
   readonly hasFollowerReads?: boolean
-  readonly level?: number
   /** By member, how long its messages take each way. */
   readonly distancesMs?: Record<number, number>
 }
 
 /** Starts a stream in a group that member 1 leads. */
 async function streaming (options: Options = {}) {
-  const { initial = [1, 2, 3], bytes = 100, everyMs = 20, distancesMs = {}, level = levelFor.health } = options
+  const { initial = [1, 2, 3], bytes = 100, everyMs = 20, distancesMs = {} } = options
   const clock = { monotonicMs: () => cluster.scheduler.now, wallMs: () => 0 }
   const cluster: ValuesCluster = new ValuesCluster({
     limits: { messageBytesMax: 1 << 20, inflightBytesMax: 8 << 20 },
-    links: new ThreadLinks(clock, 50, () => level, options.hasFollowerReads),
+    links: new ThreadLinks(clock, 50, options.hasFollowerReads),
     lingers: true,
     blockBytes: 65536,
     ...options
@@ -100,8 +98,7 @@ for (
     ['unless its stream is fast', { config: { flush: 'os' }, bytes: 10_000, everyMs: 2 }, [false, true]],
     ['a distant third broker gets few messages', { distancesMs: { 3: 40 } }, [false, true]],
     ['a distant follower is not the quick one, although it is next', { distancesMs: { 2: 3 } }, [true, false]],
-    ['an unfit follower is not relied on', { isUnfit: member => member === quick }, [false, false]],
-    ['followers that need all heartbeats get few appends', { level: levelFor.health - 1 }, [false, true]]
+    ['an unfit follower is not relied on', { isUnfit: member => member === quick }, [false, false]]
   ] satisfies Array<[string, Options, boolean[]]>
 ) {
   t.test(name, async t => {

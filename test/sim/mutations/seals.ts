@@ -23,7 +23,7 @@ export const seals: readonly Mutation[] = [
       function (this: Raft, message) {
         truth.call(this, message)
         const { self: from, term, leading, io, log: { endOffset } } = this
-        if (io.maySeal?.() !== true || leading?.progress.get(leading.transferee)?.match !== endOffset) return
+        if (io.maySeal !== true || leading?.progress.get(leading.transferee)?.match !== endOffset) return
         this.send({ kind: 'timeout-now', from, to: leading.transferee, term, sealedEnd: endOffset })
       })
   },

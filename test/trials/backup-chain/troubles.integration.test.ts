@@ -9,16 +9,15 @@ import type { ClusterIo } from '../../../src/backup/source.ts'
 import { openStore } from '../../../src/storage/objects/open-store.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { Brokers } from '../../support/brokers.ts'
-import { override } from '../../support/override.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
+import { SegmentRepair } from '../../../src/replication/replica/repair/segment-repair.ts'
 import { Site } from '../../backup/salvage/kit.ts'
 import { until } from '../../support/until.ts'
 import { intercepted } from '../../backup/copy/kit.ts'
 import { cutterOf, valuesOf } from '../../backup/cut-kit.ts'
 
 t.test('replicas are damaged in different places or the same, or a follower differs or compacts a cut', async t => {
-  // The damage must stay, as it does until all brokers are upgraded.
-  override(t, levelFor, { segmentRepair: Infinity })
+  // The damage must stay, as it does while a repair waits.
+  t.capture(SegmentRepair.prototype, 'attempt', async () => 'busy' as const)
   const [site, brokers] = [await Site.open(t), await Brokers.three(t, { logSegmentBytes: 1 << 20, runsHere: true })]
   const broker = brokers.running.get(0)!
   await using sdk = new RingMQ({ brokers: broker.address, timeout: 60_000 })

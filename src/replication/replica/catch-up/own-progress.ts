@@ -1,6 +1,6 @@
 /**
  * A follower's own judgement of whether it has caught up, for the readiness probe. The metadata alone is not enough: a
- * broker that has just started knows no leaders yet, and a leader below feature level 15 may call it in sync too early.
+ * broker that has just started knows no leaders yet.
  * Once the follower has caught up, lag under load does not count. It looks again only after a time without a leader.
  */
 import { isVoter, noMember } from '../../raft/configuration.ts'

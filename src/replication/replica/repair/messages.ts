@@ -1,5 +1,5 @@
 /**
- * The requests of a replica whose files are damaged. They need feature level 18. A late or repeated reply with batches
+ * The requests of a replica whose files are damaged. A late or repeated reply with batches
  * is safe, because it describes the log of the moment at which they were located, and the requester checks their
  * checksums, offsets and terms. For a late consent, see replacement-consent.ts.
  */

@@ -38,7 +38,7 @@ export type RepairOutcome =
   'deleted'
 
 export interface RepairReport {
-  readonly outcome: RepairOutcome | 'old-cluster' | 'failed'
+  readonly outcome: RepairOutcome | 'failed'
   readonly segmentBase: Offset
   /** The first offset that the repair needed, or still lacks. */
   readonly offset: Offset
@@ -47,8 +47,8 @@ export interface RepairReport {
 
 export interface RepairOptions {
   readonly repairs: ThreadRepairs
-  /** Whether the cluster's feature level allows the requests and the file of repairs. Undefined if it is unknown. */
-  readonly isSupported: () => boolean | undefined
+  /** Whether this thread has its metadata. A broker opens its replicas before that, and their repairs wait for it. */
+  readonly hasMetadata: () => boolean
   /** Called when an attempt for a segment ends differently from the one before. */
   readonly onRepair: (report: RepairReport) => void
 }

@@ -225,7 +225,7 @@ export class ReplicaRepair {
     if (this.#consent.needsCheck) await this.#checkLog(task).catch(() => {})
     this.#consent.needsCheck = false
     for (const segment of this.#due) if (!task.signal.aborted) await this.#attempt(task, segment)
-    if (!damage.isSaved && this.#options.repair.isSupported() === true) await damage.save().catch(() => {})
+    if (!damage.isSaved && this.#options.repair.hasMetadata()) await damage.save().catch(() => {})
     return { kind: 'repair-ended' }
   }
 
@@ -239,15 +239,15 @@ export class ReplicaRepair {
     await task.inActor((_, now) => this.#consent.checked(this.#begunMs, now))
   }
 
-  /** Resolves to undefined if the cluster does not know the request yet. */
+  /** Resolves to undefined while this thread has no metadata. */
   async #ask (task: ActorTask, to: MemberId, body: Message): Promise<Reply | undefined> {
     const { peers, group, repair } = this.#options
-    if (repair.isSupported() !== true) return undefined
+    if (!repair.hasMetadata()) return undefined
     return await task.ask<AskPartition>(peers, { kind: 'ask-partition', to, group, body, waitMs: replyMs }, 2 * replyMs)
   }
 
   async #attempt (task: ActorTask, segment: Segment): Promise<void> {
-    const { repairs, isSupported, onRepair } = this.#options.repair
+    const { repairs, hasMetadata, onRepair } = this.#options.repair
     const ask: AskMember = async (to, offset, bytesMax) => {
       const stuckMember = repair.reported === undefined ? noMember : this.#replica.self
       const reply = await this.#ask(task, to, { kind: 'read-batches', offset, bytesMax, stuckMember } as Message)
@@ -255,9 +255,9 @@ export class ReplicaRepair {
     }
     const repair = this.#segments.get(segment) ?? new SegmentRepair(this.#replica, segment, repairs, this.#handOver)
     this.#segments.set(segment, repair)
-    const noCopy = this.#replica.isAlone ? 'no-copy' : noCopyMeans(isSupported())
+    const hasAskedNobody = !this.#replica.isAlone && !hasMetadata()
     const result = await repair.attempt(task, ask).then(
-      outcome => ({ outcome: noCopy !== 'no-copy' && lacksCopy.has(outcome) ? noCopy : outcome }),
+      outcome => ({ outcome: hasAskedNobody && lacksCopy.has(outcome) ? 'busy' as const : outcome }),
       (error: unknown) => ({ outcome: 'failed' as const, error })
     )
     const { outcome } = result
@@ -269,18 +269,14 @@ export class ReplicaRepair {
       repair.reported = outcome
       onRepair({ ...result, segmentBase: segment.base, offset: repair.offset })
     }
-    // Brokers that cannot repair a segment give up a log whose newest data is damaged, and nobody can consent.
-    const isAsBefore = outcome === 'old-cluster' && segment.base === this.#replica.log.damage.skipped?.segmentBase
-    if (isAsBefore || outcome === 'whole-log') await this.#replace(task, !isAsBefore).catch(() => {})
+    if (outcome === 'whole-log') await this.#replace(task).catch(() => {})
   }
 
-  async #replace (task: ActorTask, needsConsent: boolean): Promise<void> {
+  async #replace (task: ActorTask): Promise<void> {
     const { self: member, leader, term } = this.#replica
-    if (needsConsent) {
-      if (leader === noMember || leader === member) return
-      const reply = await this.#ask(task, leader, { kind: 'ask-to-replace', member, term } as Message)
-      if (reply?.kind !== 'replacement-decided' || !(reply as ReplacementDecided).isAllowed) return
-    }
+    if (leader === noMember || leader === member) return
+    const reply = await this.#ask(task, leader, { kind: 'ask-to-replace', member, term } as Message)
+    if (reply?.kind !== 'replacement-decided' || !(reply as ReplacementDecided).isAllowed) return
     await task.inActor(out => {
       if (this.#replica.term === term) this.#replica.discardLog('a damaged segment cannot be repaired', out)
     })
@@ -288,9 +284,3 @@ export class ReplicaRepair {
 }
 
 const lacksCopy = new Set<RepairOutcome>(['no-copy', 'whole-log'])
-
-/** A broker opens its replicas before it has learnt the feature level. */
-function noCopyMeans (isSupported: boolean | undefined): 'no-copy' | 'old-cluster' | 'busy' {
-  if (isSupported === undefined) return 'busy'
-  return isSupported ? 'no-copy' : 'old-cluster'
-}

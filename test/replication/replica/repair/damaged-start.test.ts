@@ -74,15 +74,3 @@ t.test('the damaged batch is not known to be committed, so the log does not open
   await cluster.until(() => leader.crashes.length > 0, 'the refusal')
   t.match(leader.crashes[0], { message: /no valid batch at offset/ })
 })
-
-t.test('in a cluster that is not upgraded, the replica copies the whole log', async t => {
-  const cluster = await filled(t, { repairs: false })
-  const node = cluster.followers[0]!
-  flip(node, 5)
-  await killAll(cluster)
-  for (const one of cluster.nodes.values()) one.start()
-  await cluster.until(() => node.crashes.length > 0, 'the replacement', 90_000)
-  t.match(node.crashes, [{ message: /so this log is discarded/ }])
-  await cluster.run(10_000)
-  t.same([cluster.difference(), node.log.damage.count, node.replica.hasLogLoss], [undefined, 0, false])
-})

@@ -321,12 +321,14 @@ t.test('the state from a damaged replay is never saved, although the repair take
   await cluster.close()
 })
 
-t.test('a cluster that is not upgraded gets no request and no file', async t => {
-  const cluster = await filled(t, { repairs: false })
+t.test('a thread without metadata sends no request and writes no file', async t => {
+  const cluster = await filled(t, { hasMetadata: false })
   const node = cluster.followers[0]!
   flip(node, 10)
   suspect(node, 10)
-  await reported(cluster, node, 'old-cluster')
+  await cluster.until(() => node.log.damage.count > 0, 'the damage is known')
+  await cluster.run(10_000)
+  t.same(node.repairs, [])
   t.same([cluster.links.sent.get('read-batches'), namesOf(node).includes('damage')], [undefined, false])
 })
 
