@@ -370,7 +370,7 @@ export class LocalReplicas {
   #specOf (topic: TopicState, partition: PartitionIndex): PartitionSpec {
     const { id: topicId, name, partitions } = topic
     const assignment = partitions[partition]!
-    const { self, state: { producerIdEndAtDeletion: returningIdEnd, featureLevel } } = this.#options
+    const { self, state: { producerIdEndAtDeletion: returningIdEnd } } = this.#options
     const [initial, voters] = [initialFor(self, assignment), targetOf(assignment)]
     return {
       topicId,
@@ -380,7 +380,6 @@ export class LocalReplicas {
       initial,
       voters,
       returningIdEnd,
-      featureLevel,
       mayBegin: this.#trusted
     }
   }
@@ -392,8 +391,7 @@ export class LocalReplicas {
 
   #tellConfig (topic: TopicState, actor: ActorId, out: Outbox): void {
     const config = this.#configOf(topic)
-    const { featureLevel } = this.#options.state
-    out.tell<PartitionConfigured>(actor, { kind: 'partition-configured', config, featureLevel })
+    out.tell<PartitionConfigured>(actor, { kind: 'partition-configured', config })
   }
 
   /**

@@ -18,8 +18,6 @@ export interface PartitionSpec {
   readonly voters: readonly MemberId[]
   /** Producers with ids below this value may have written to a deleted topic of the same name. */
   readonly returningIdEnd: number
-  /** The cluster's feature level at the time when the controller asked for this replica to be started. */
-  readonly featureLevel: number
   /** Whether a new log may be created. If false and no log exists, starting the replica fails and is retried. */
   readonly mayBegin: boolean
 }

@@ -79,7 +79,7 @@ export interface PartitionOptions extends JobSettings, Omit<PendingMessagesOptio
   /** The state derived from the log. It is the same object that the replica's {@link ReplicaState} was created with. */
   readonly state: PartitionState
   /** Returns the configuration for a topic's settings, with the broker's defaults for the rest. */
-  readonly configOf: (settings: Readonly<Record<string, string>>, featureLevel?: number) => PartitionConfig
+  readonly configOf: (settings: Readonly<Record<string, string>>) => PartitionConfig
   /**
    * Whether `config` may be stale until the controller confirms its metadata. That is so in a cluster, where a topic
    * can change while this broker is away.

@@ -2,7 +2,6 @@
  * The detailed reasons for rejecting a produced batch, where a Kafka error code alone would be too vague. Inside the
  * broker only this number is passed around; the client gets the matching error code and message.
  */
-import { levelFor } from './versions.ts'
 import { conditionHeaders, messagePriorityMax } from './conditions.ts'
 import { ErrorCode } from './error-code.ts'
 
@@ -15,30 +14,28 @@ export const AppendProblem = {
   idempotencyKeyMalformed: 5,
   idempotencyKeyTaken: 6,
   tooMany: 7,
-  featureLevel: 8,
-  tooLarge: 9,
-  halfMalformed: 10,
-  transactionTaken: 11,
-  seconds: 12,
-  unknownHeader: 13,
-  halfDelayed: 14,
-  pendingCompacted: 15,
-  keyMissing: 16,
-  tooLargeToCompact: 17,
-  tooLargeUncompressed: 18,
-  conditionsLevel: 19,
-  targetMalformed: 20,
-  severalConditions: 21,
-  severalKeys: 22,
-  priorityMalformed: 23,
-  holdMalformed: 24,
-  holdWithoutKey: 25,
-  holdWithMoment: 26,
-  holdTooLong: 27,
-  delayMissing: 28,
-  valueMissing: 29,
-  keyHasCondition: 30,
-  tooManyConditions: 31
+  tooLarge: 8,
+  halfMalformed: 9,
+  transactionTaken: 10,
+  seconds: 11,
+  unknownHeader: 12,
+  halfDelayed: 13,
+  pendingCompacted: 14,
+  keyMissing: 15,
+  tooLargeToCompact: 16,
+  tooLargeUncompressed: 17,
+  targetMalformed: 18,
+  severalConditions: 19,
+  severalKeys: 20,
+  priorityMalformed: 21,
+  holdMalformed: 22,
+  holdWithoutKey: 23,
+  holdWithMoment: 24,
+  holdTooLong: 25,
+  delayMissing: 26,
+  valueMissing: 27,
+  keyHasCondition: 28,
+  tooManyConditions: 29
 } as const
 export type AppendProblem = typeof AppendProblem[keyof typeof AppendProblem]
 
@@ -59,11 +56,6 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
   [ErrorCode.INVALID_RECORD, 'ringmq-delay-id is not a text of 1 to 255 bytes'],
   [ErrorCode.DUPLICATE_RESOURCE, 'another pending message of this partition has the same ringmq-delay-id'],
   [ErrorCode.POLICY_VIOLATION, 'too many messages are pending in this partition (ringmq.pending.max)'],
-  [
-    ErrorCode.UNSUPPORTED_VERSION,
-    "the cluster's feature level does not allow delayed messages yet; " +
-    'wait until all brokers of a new cluster are up, or run: ringmq cluster upgrade'
-  ],
   [
     ErrorCode.MESSAGE_TOO_LARGE,
     'a batch with delayed messages is too large: it may store 24 MiB, and decompress to 32 MiB'
@@ -95,10 +87,6 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
     ErrorCode.MESSAGE_TOO_LARGE,
     'a topic with compression.type=uncompressed accepts no batch that decompresses to more than max.message.bytes ' +
     'or 16 MiB'
-  ],
-  [
-    ErrorCode.UNSUPPORTED_VERSION,
-    `conditions and priorities of delayed messages need feature level ${levelFor.schedules}: upgrade all brokers`
   ],
   [
     ErrorCode.INVALID_RECORD,

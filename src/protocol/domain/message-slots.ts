@@ -23,8 +23,8 @@ export const slotPartitionsMax = free
 export type SlotTable = Uint8Array
 
 /**
- * The state for freeing a topic's slots (hash buckets of message groups) to move to other partitions, since feature
- * level 13. Each release raises the slot table's version, `generation`, and each batch names the version that it used.
+ * The state for freeing a topic's slots (hash buckets of message groups) to move to other partitions. Each release
+ * raises the slot table's version, `generation`, and each batch names the version that it used.
  */
 export interface SlotRelease {
   readonly generation: number

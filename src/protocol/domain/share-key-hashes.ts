@@ -1,7 +1,7 @@
 /**
  * The numbers by which a share group tells keys apart. Parked keys are saved under them, so they must never change.
- * Two of a million keys often have the same narrow hash, and then wait for each other. Wide hashes need feature level
- * 16, and lie above all narrow ones.
+ * Two of a million keys often have the same narrow hash, and then wait for each other. Only old saved states have
+ * narrow hashes, and all wide ones lie above them.
  *
  * With the 52 bits of a wide hash, 1,000 failing keys among a million collide with a chance of one in four million.
  */

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
+import { ClientOffsets } from '../../../src/actors/partition/reading/client-offsets.ts'
 import { Checkpoint, readCheckpoint } from '../../../src/storage/log/recovery/checkpoint.ts'
 import { markerBatch } from '../../../src/protocol/record/transaction-marker.ts'
 import { directory } from '../../replication/replica/kit.ts'
@@ -156,7 +156,9 @@ t.test('compaction keeps an aborted batch at which the last stable offset stands
 
 for (const [name, end] of [['follower', 3], ['leader', 5]] as const) {
   t.test(`replicas agree on the end after an earlier version has emptied the log of the ${name}`, async t => {
-    const cluster = await setUp({ featureLevel: levelFor.visibleOffsets - 1 })
+    // The log begins as an earlier version kept it.
+    const agreeing = t.capture(ClientOffsets.prototype, 'maybeAgree', () => {})
+    const cluster = await setUp({ lacksAgreement: true, seals: false })
     t.same(await cluster.listed(), [0, 5, 5])
     t.has(cluster.fetch(cluster.leader!, 3).plan, { offset: 3, endOffset: 5, fillerTerm: cluster.leader!.replica.term })
     const [emptied] = cluster.followers as [Replying]
@@ -167,7 +169,8 @@ for (const [name, end] of [['follower', 3], ['leader', 5]] as const) {
     })
     t.same(cluster.followers.map(({ log }) => log.visibleStart), [5, 3])
     if (name === 'leader') await cluster.lead(emptied)
-    cluster.leader!.tell({ kind: 'partition-configured', config: {}, featureLevel: levelFor.visibleOffsets })
+    agreeing.restore()
+    cluster.leader!.tell({ kind: 'partition-configured', config: {} })
     await cluster.even()
     t.same(await cluster.listedByAll(), [`${end},${end},${end}`])
     await cluster.expire()

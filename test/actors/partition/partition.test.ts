@@ -114,7 +114,7 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
         alwaysSynced: true,
         onElection: () => {},
         onDamage: () => {},
-        repair: { repairs: new ThreadRepairs(systemClock), isSupported: () => true, onRepair: () => {} }
+        repair: { repairs: new ThreadRepairs(systemClock), hasMetadata: () => true, onRepair: () => {} }
       }),
       state,
       config: partitionConfig,

@@ -1,7 +1,6 @@
 /** A replica never gives a wrong reply to a client that is ahead of it. */
 import t from 'tap'
 import { ClientOffsets } from '../../../src/actors/partition/reading/client-offsets.ts'
-import { featureRange } from '../../../src/protocol/domain/versions.ts'
 import type { Fetch } from '../../../src/actors/partition/messages.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { Reads } from '../../../src/actors/partition/reading/reads.ts'
@@ -43,7 +42,7 @@ function kit (change: Record<string, unknown> = {}, state = new PartitionState()
     highWatermark: 100,
     ...change
   } as unknown as Replica
-  const offsets = new ClientOffsets(replica, state, featureRange.max)
+  const offsets = new ClientOffsets(replica, state)
   return {
     log,
     offsets,

@@ -17,7 +17,6 @@ import { TurnShare } from '../../../src/actors/partition/pending/turn-share.ts'
 import { singleBrokerClock } from '../../broker/clock/kit.ts'
 import { TimingWheelActor } from '../../../src/actors/timing-wheel/timing-wheel.ts'
 import { brokerConfig } from '../../../src/config/config.ts'
-import { featureRange, levelFor } from '../../../src/protocol/domain/versions.ts'
 import { compactionConfig, partitionConfig } from '../../../src/actors/partition/partition-config.ts'
 import type { RoundOutcome } from '../../../src/storage/log/compaction/round.ts'
 import { SegmentReader } from '../../../src/storage/log/reading/segment-reader.ts'
@@ -46,7 +45,8 @@ export interface PartitionClusterOptions extends ClusterOptions {
   readonly settings?: Readonly<Record<string, string>>
   readonly awaitsSettings?: boolean
   readonly ownerRights?: OwnerRights
-  readonly featureLevel?: number
+  /** Whether the log is from before replicas agreed on the offsets that clients see. */
+  readonly lacksAgreement?: boolean
   /** Headers of messages delay them. */
   readonly delays?: boolean
   /** Messages that come again are left out. */
@@ -142,12 +142,11 @@ export class PartitionCluster extends Cluster<PartitionState> {
   aheadMs = 0
 
   constructor (options: PartitionClusterOptions = {}) {
-    const { featureLevel = featureRange.max } = options
     super(
       {
         state: () => {
           const state = new PartitionState(options.dedup)
-          if (featureLevel < levelFor.visibleOffsets) state.starts.agreement = undefined
+          if (options.lacksAgreement === true) state.starts.agreement = undefined
           return state
         },
         actor: ({ replica, state, node, config, handover }) => {
@@ -199,7 +198,6 @@ export class PartitionCluster extends Cluster<PartitionState> {
             state,
             config: settings(options.settings ?? {}),
             awaitsSettings: options.awaitsSettings === true,
-            featureLevel: () => featureLevel,
             configOf: settings,
             handover: handover as PartitionOptions['handover'],
             loadShareGroups: async () => undefined,
@@ -253,7 +251,6 @@ export class PartitionCluster extends Cluster<PartitionState> {
               load: async () => {
                 this.loadsNeeded--
               },
-              featureLevel: () => featureLevel,
               ownerRights: options.ownerRights,
               events: {
                 ticked: (runs, dropped) => this.ticks.push([runs, dropped]),
@@ -272,7 +269,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
           return partition
         }
       },
-      { seals: featureLevel >= levelFor.sealedTransfers && options.holdsJobs !== true, ...options }
+      { seals: options.holdsJobs !== true, ...options }
     )
   }
 

@@ -42,10 +42,6 @@ export class Removals extends JobSlot<'remove'> {
     return readable && (established || (isAlone && log.rejection === 'full'))
   }
 
-  get #hasRules (): boolean {
-    return this.#dependencies.deletions.namesReasons
-  }
-
   /** How far this log's objects can reach. Its present end would hide another log's once producers have passed them. */
   #ownEnd ({ firstEnd }: Progress): number {
     return Math.min(this.#dependencies.replica.log.logEndOffset, Math.max(firstEnd, this.uploadEnd))
@@ -67,7 +63,7 @@ export class Removals extends JobSlot<'remove'> {
     const { readable, log: { logEndOffset } } = this.#dependencies.replica
     const folder = this.#progress?.folder
     this.#progress = undefined
-    if (folder === undefined || !readable || !this.#hasRules) return
+    if (folder === undefined || !readable) return
     out.effect({ run: () => this.#run('note', { folder, logEnd: logEndOffset }) })
   }
 
@@ -84,16 +80,14 @@ export class Removals extends JobSlot<'remove'> {
     const { timer, late, doubt } = progress
     const [ends, grace] = [deletions.durableEnds, limits().archive?.grace ?? noGrace]
     const end = Math.max(...Object.values(ends))
-    const subject = JSON.stringify([ends, grace, this.#hasRules])
+    const subject = JSON.stringify([ends, grace])
     if (late === undefined && !timer.isDue(subject, now)) return this.rest()
-    // A grace cannot be counted without manifests.
-    if (!this.#hasRules && (end === 0 || grace.setMs > 0)) return this.rest()
     if (doubt !== undefined && !replica.isAlone && replica.confirmedRound < doubt.round) return
     const log = { end: this.#ownEnd(progress), foreignEnd: doubt?.foreignEnd, lateFrom: late?.from }
     const facts: RemovalFacts = { ends, grace, ...removalTiming, wallMs: wallMs(now), seen: timer.seen(now), log }
     progress.end = end
     progress.doubt = undefined
-    this.start({ folder, end, ...this.#hasRules && { facts } }, out, (result, out, now) => {
+    this.start({ folder, end, facts }, out, (result, out, now) => {
       if (result.doubtedEnd !== undefined) return this.#doubt(progress, result.doubtedEnd, out)
       timer.ended(subject, result, now)
       if (result.isComplete && progress.late === late) progress.late = undefined

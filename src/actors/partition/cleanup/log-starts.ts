@@ -35,7 +35,7 @@ export class LogStarts {
   committed = 0 as Offset
   /**
    * The log entry that makes all replicas report the same end offset after an upgrade. In a log created before
-   * `levelFor.visibleOffsets`, it is undefined until the leader writes that entry.
+   * feature level 14, it is undefined until the leader writes that entry.
    */
   agreement: Agreement | undefined = agreedFromStart
 

@@ -30,8 +30,6 @@ export interface AllDependencies extends QueueHost {
   readonly time: QueueTime
   /** Returns the monotonic deadline of a reservation that begins now. */
   readonly deadlineOf: (slot: number) => number
-  /** Returns the cluster's feature level as this broker knows it. */
-  readonly featureLevel: () => number
   /** Logs that buried jobs which had a debounce id were kicked. beanstalkd's responses have no room to say so. */
   readonly onDebouncedKick: (tube: string, count: number) => void
   readonly responses: JobResponses

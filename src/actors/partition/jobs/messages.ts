@@ -171,7 +171,7 @@ const isSeenJob = jobShapeOf({
   /** The idempotency key. It is sent only on request. */
   ownId: optional(isText),
   wasDebounced: optional(isBoolean),
-  /** Present only while the job holds its key, which needs feature level 17. */
+  /** Present only while the job holds its key. */
   holdsKey: optional(isBoolean),
   keepFailedMs: optional(isCount),
   /** The progress that the worker reported, sent only on request. The buffer is reused; copy the bytes to keep them. */
@@ -247,7 +247,7 @@ const isTubeCounts = shapeOf({
   blocked: optional(isCount),
   failed: optional(isCount),
   done: optional(isCount),
-  /** The size of the bodies and results. It is absent below feature level 17. */
+  /** The size of the bodies and results. */
   bytes: optional(isCount),
   /** Absent if the tube has no limits. */
   limits: optional(isTubeLimits),
@@ -275,7 +275,7 @@ const isTubeCounts = shapeOf({
   pauses: isCount,
   /** How many jobs this leader has buried for reaching the tube's `attemptsMax`. Older leaders omit it. */
   exhausted: optional(isCount),
-  /** The part of `deleted` that workers have completed. It is absent below feature level 18. */
+  /** The part of `deleted` that workers have completed. */
   completed: optional(isCount),
   /** The length of the current pause, or 0 if the tube is not paused. */
   pauseMs: isAmount,
@@ -406,7 +406,7 @@ function jobRequest<Response extends ReplyRow, R extends Right, G extends Guards
 /** The client whose rights the leader checks. Absent if security is off, or if the request is a broker's own. */
 const caller = optional(isJobCaller)
 export type FromClient = Shape<{ caller: typeof caller }>
-/** Makes a retried request take effect only once. Below feature level 14, only `finish-job` may have this field. */
+/** Makes a retried request take effect only once. */
 const retry = optional((value): value is RetryToken => hasRetryFields(value) && isRetryToken(value))
 export type Retried = Shape<{ retry: typeof retry }>
 /** How many earlier requests with a claim's token have failed. Other brokers never send it. */
@@ -432,7 +432,7 @@ export const jobRequests = {
     retry,
     /** The sequence number of a put by the same sender that must have been accepted. Other brokers never send it. */
     follows: optional(isCount),
-    /** Whether a worker or a mere producer puts the jobs, if that is known. Other brokers send it from level 17 on. */
+    /** Whether a worker or a mere producer puts the jobs, if that is known. */
     origin: optional(oneOf('worker', 'producer'))
   }),
   /**
@@ -474,7 +474,7 @@ export const jobRequests = {
     isUnstarted: optional(isBoolean),
     /** Set if no job with the same fairness key may start while the released job is delayed. */
     holdKey: optional(isBoolean),
-    /** Why the worker releases or buries the job, in at most 256 bytes. Earlier versions ignore it. */
+    /** Why the worker releases or buries the job, in at most 256 bytes. */
     error: optional(isText),
     /** The stack trace of `error`, in at most 4 KiB. */
     stack: optional(textUpTo(jobBounds.stackBytesMax)),

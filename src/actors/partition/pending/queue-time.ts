@@ -5,8 +5,8 @@
  * due time, and has the column `otherBeganMs` without `beganMs`. The leader adds the *lead*, by which the estimate is
  * ahead of that clock, to the slot's timer.
  */
-import type { DueMs, WallMs } from '../../../base/timing/dates.ts'
-import { type ClockJump, type Due, dueAfter } from '../../../storage/pending/deadlines.ts'
+import type { DueMs, UnconfirmedJump, WallMs } from '../../../base/timing/dates.ts'
+import { type Due, dueAfter } from '../../../storage/pending/deadlines.ts'
 import type { OptionalColumns } from '../../../storage/pending/optional-columns.ts'
 import type { PendingSlots } from '../../../storage/pending/slots.ts'
 
@@ -22,15 +22,15 @@ export class QueueTime {
   now = 0
   /** The date for timestamps. */
   wallMs: WallMs = 0
-  jump: ClockJump | undefined
+  jump: UnconfirmedJump | undefined
   /** The date that jobs must not pass, while due times that are too early await their correction. */
   heldAtMs = Infinity
   /** How far {@link dueMs} is ahead of a machine's clock that may be right. It is 0 except during an estimate. */
   leadMs = 0
 
-  setJump (jump: ClockJump | undefined): void {
+  setJump (jump: UnconfirmedJump | undefined): void {
     this.jump = jump
-    const ms = jump?.canStore === true ? jump.leadMs ?? 0 : 0
+    const ms = jump?.leadMs ?? 0
     if (ms === 0) this.leadMs = 0
     else if (ms > this.leadMs || ms < this.leadMs - leadJitterMs) this.leadMs = ms + leadMarginMs
   }

@@ -53,7 +53,7 @@ export class ChunkReader {
   #turnReads = 0
   #status: 'idle' | 'reading' | 'closed' = 'idle'
 
-  constructor (io: ShareIo, settings: ShareSettings, hasWideHashes = false) {
+  constructor (io: ShareIo, settings: ShareSettings, hasWideHashes = true) {
     this.#hasWideHashes = hasWideHashes
     this.#io = io
     this.#settings = settings

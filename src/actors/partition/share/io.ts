@@ -56,7 +56,6 @@ export interface ShareIo extends ShareServices {
   readonly visible: VisibleLog
   /** The network actor of this thread, which routes requests to group coordinators. */
   readonly leaders: ActorId
-  readonly featureLevel: () => number
   /** Whether no locks may be granted, because the leader is about to change. */
   readonly isDraining: () => boolean
 }

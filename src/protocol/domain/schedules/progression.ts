@@ -179,7 +179,7 @@ export const upcoming = (table: Timetable, { position, isPaused }: Progression, 
   skipsRuns(table, isPaused) && isDue(position, nowMs) ? table.after(nowMs, position.utcOffsetMs) : position
 
 /** Skips the runs due up to `untilMs` (inclusive), counts them as dropped, and ends any catch-up after an outage. */
-export function dropUntil (table: Timetable, before: Progression, untilMs: number): Progression {
+function dropUntil (table: Timetable, before: Progression, untilMs: number): Progression {
   if (before.position.dueMs > untilMs) return { ...before, ...noBacklog }
   const { last, count } = table.lastUntil(before.position, untilMs)
   return { ...before, position: table.next(last), droppedTicks: before.droppedTicks + count, ...noBacklog }

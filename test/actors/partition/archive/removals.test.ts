@@ -3,7 +3,6 @@ import t, { type Test } from 'tap'
 import { removalTiming } from '../../../../src/actors/partition/archive/removals.ts'
 import { graceBackoff } from '../../../../src/actors/common/grace-timer.ts'
 import { ArchiveError } from '../../../../src/storage/tiering/archive-io.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { noGrace } from '../../../../src/config/agreed-retention.ts'
 import { endInName, objectName } from '../../../../src/protocol/domain/archive.ts'
 import { readArchiveManifests } from '../../../../src/storage/objects/archive-manifests.ts'
@@ -209,15 +208,5 @@ for (const hasReserve of [true, false]) {
     await cluster.run(soonMs)
     t.equal(node.log.unlogged, undefined)
     t.equal(await start(), hasReserve ? archivedEnd : 0)
-  })
-}
-
-for (const [name, grace] of Object.entries({ 'the default': byDefault, 'a set': set })) {
-  t.test(`messages expire with ${name} grace while a broker of 0.5.0 may lead next`, async t => {
-    const site = await open(t, grace, { initial: [1], featureLevel: levelFor.grace - 1 })
-    await site.mistype({ retentionMs: 1 })
-    t.same(site.left(), grace === set ? site.uploaded : [])
-    t.equal(await site.noted(), undefined)
-    t.equal(site.cluster.at(1).state.reasons, undefined)
   })
 }

@@ -1,6 +1,5 @@
 /** The cost to a job of each way in which a reservation ends: an attempt, a crash, or nothing. */
 import t from 'tap'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { type Jobs, setUp, textsOf } from './kit.ts'
 
 async function countsOf (jobs: Jobs, id: number): Promise<[state: string, attempts: number, crashes: number]> {
@@ -64,24 +63,12 @@ t.test('a claim that is abandoned before its response costs nothing', async t =>
   await jobs.done()
 })
 
-t.test('below the feature level nothing is postponed and no crash is written', async t => {
-  const jobs = await setUp({ jobs: { featureLevel: () => levelFor.jobCrashes - 1 } })
-  const id = await jobs.put('x', { ttrMs: 1000 })
-  await jobs.finish(id, (await jobs.claim())[0].token, 'ready', { postpone: true })
-  await jobs.claim()
-  await jobs.cluster.run(1100)
-  t.same(await countsOf(jobs, id), ['ready', 2, 0])
+t.test('a count of postponements survives a repeat and a failover', async t => {
+  const jobs = await setUp()
+  const id = await jobs.put('x')
+  const [{ token }] = await jobs.claim()
+  for (let i = 0; i < 2; i++) await jobs.finish(id, token, 'ready', { postpone: true, postponements: 1 })
+  await jobs.failOver()
+  t.equal((await jobs.claim())[0].postponements, 1)
   await jobs.done()
-})
-
-t.test('a count of postponements survives a repeat and a failover, and waits for its feature level', async t => {
-  for (const [level, count] of [[levelFor.postponements, 1], [levelFor.postponements - 1, undefined]] as const) {
-    const jobs = await setUp({ jobs: { featureLevel: () => level } })
-    const id = await jobs.put('x')
-    const [{ token }] = await jobs.claim()
-    for (let i = 0; i < 2; i++) await jobs.finish(id, token, 'ready', { postpone: true, postponements: 1 })
-    await jobs.failOver()
-    t.equal((await jobs.claim())[0].postponements, count)
-    await jobs.done()
-  }
 })

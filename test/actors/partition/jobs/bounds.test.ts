@@ -1,13 +1,12 @@
-/** Both sides of the bounds on what is kept about a job: results, progress, errors, receipts and feature levels. */
+/** Both sides of the bounds on what is kept about a job: results, progress, errors and receipts. */
 import t from 'tap'
 import { Progress } from '../../../../src/actors/partition/jobs/flows/progress.ts'
 import { UnreadableResults } from '../../../../src/actors/partition/jobs/flows/unreadable-results.ts'
 import { QueueTime } from '../../../../src/actors/partition/pending/queue-time.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { BusySlots } from '../../../../src/actors/partition/pending/busy-slots.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { jobBounds } from '../../../../src/protocol/domain/job-bounds.ts'
-import { finishRequest, jobOf, type Jobs, limitsRequest, open } from './kit.ts'
+import { finishRequest, jobOf, open } from './kit.ts'
 import { complete, countsOf, hourMs, leaves, putTree, statuses, take, waitRequest } from './results-kit.ts'
 
 const retryOf = (sequence: number, more = {}): object => ({ sender: 's', sequence, ageMs: 0, timeoutMs: 1000, ...more })
@@ -79,50 +78,6 @@ t.test('a buried job is cancelled as soon as its keepFailedMs has passed', async
   t.equal(await jobs.state(id), 'buried')
   await jobs.cluster.run(2)
   t.equal(await jobs.state(id), undefined)
-})
-
-t.test('each feature is stored from its feature level on', async t => {
-  const features: Array<[level: number, isStored: (jobs: Jobs) => Promise<boolean>]> = [
-    [levelFor.jobCrashes, async jobs => {
-      await jobs.call({ kind: 'abandon-jobs', tokens: [(await jobs.claim())[0].token] })
-      return (await jobs.find(1)).crashes === 1
-    }],
-    [levelFor.jobControl, async jobs => {
-      await jobs.finish(1, 0, 'buried', { error: 'oops', stack: 'at line 1' })
-      return (await jobs.find(1)).stack !== undefined
-    }],
-    [levelFor.jobControl, async jobs => {
-      await jobs.finish(1, 0, 'deleted', { retry: retryOf(1) })
-      return await jobs.finish(1, 0, 'deleted', { retry: retryOf(1) })
-    }],
-    [levelFor.jobControl, async jobs => {
-      await jobs.call(limitsRequest({ rate: 2, perMs: 60_000, isStrict: true }))
-      await jobs.claim()
-      await jobs.restart()
-      await jobs.put('y')
-      await jobs.put('z')
-      return (await jobs.claim({ limit: 9 })).length === 1
-    }],
-    [levelFor.jobControl, async jobs => {
-      const [{ token }] = await jobs.claim()
-      await jobs.call({ kind: 'abandon-jobs', tokens: [token], postpone: true, wasReceived: true })
-      const ended = jobs.send(waitRequest(1, [1]))
-      await jobs.finish(1, 0, 'deleted', { mayBeLate: true })
-      return ended().jobs[0].outcome === 'completed'
-    }],
-    [levelFor.debouncedBurials, async jobs => {
-      const id = await jobs.put('x', { debounceId: 'd' })
-      await jobs.finish(id, 0, 'buried')
-      return (await jobs.find(id)).wasDebounced === true
-    }]
-  ]
-  for (const [index, [first, isStored]] of features.entries()) {
-    for (const featureLevel of [first - 1, first]) {
-      const jobs = await open(t, {}, { featureLevel })
-      await jobs.put('x')
-      t.equal(await isStored(jobs), featureLevel === first, `feature ${index} at level ${featureLevel}`)
-    }
-  }
 })
 
 t.test('a put that follows another is refused unless that one was accepted', async t => {

@@ -394,15 +394,3 @@ t.test('a wait says whether the job that has ended is kept', async t => {
     t.match(response().jobs, [{ outcome: 'completed', isGone: keepMs === undefined || undefined }])
   }
 })
-
-t.test('below feature level 14, the leader stores no receipt, stack trace or strict rate', async t => {
-  const jobs = await open(t, {}, { jobs: { featureLevel: () => 13 } })
-  await jobs.call(limitsOf({ rate: 1, perMs: 60_000, isStrict: true }))
-  const id = await put(jobs, 'x')
-  const burial = { ...finishOf(await take(jobs, 'a')), to: 'buried', error: 'no', stack: 'at f', retry: token(1) }
-  await jobs.call(burial)
-  t.match(await jobs.find(id), { lastError: 'no', stack: undefined })
-  t.equal((await jobs.call({ kind: 'list-tubes', tube: 'a', limit: 1 })).tubes[0].limits.isStrict, undefined)
-  await jobs.finish(id, 0, 'deleted')
-  t.equal((await jobs.call(burial)).isDone, false)
-})

@@ -1,11 +1,10 @@
 import t, { type Test } from 'tap'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { type Jobs, open, setUp } from './kit.ts'
 
 const ttrMs = 20_000
 
-async function reserved (t: Test, level = levelFor.jobControl): Promise<{ jobs: Jobs, id: number, token: number }> {
-  const jobs = await setUp({ jobs: { featureLevel: () => level } })
+async function reserved (t: Test): Promise<{ jobs: Jobs, id: number, token: number }> {
+  const jobs = await setUp()
   t.teardown(async () => await jobs.done())
   await jobs.put('x', { ttrMs })
   const [{ id, token }] = await jobs.claim()
@@ -28,14 +27,6 @@ for (const [name, renew] of Object.entries(renewals)) {
     t.equal(await jobs.state(id), 'reserved')
   })
 }
-
-t.test('nothing is recorded that older brokers could not read', async t => {
-  const { jobs } = await reserved(t, levelFor.jobControl - 1)
-  await jobs.failOver()
-  const end = jobs.leader.log.logEndOffset
-  await jobs.cluster.run(ttrMs / 2)
-  t.equal(jobs.leader.log.logEndOffset, end)
-})
 
 t.test('a new leader records the elapsed time at growing intervals', async t => {
   const jobs = await open(t)

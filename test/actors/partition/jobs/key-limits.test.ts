@@ -1,7 +1,6 @@
 /** The rates and holds of fairness keys, through slow commits, failovers and requests of older clients. */
 import t from 'tap'
 import { commitSlackMs } from '../../../../src/actors/partition/jobs/limits/keys.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { finishRequest, jobOf, type Jobs, limitsRequest, open } from './kit.ts'
 
@@ -137,13 +136,4 @@ t.test('a late copy of a hold arrives after its job was kicked', async t => {
   await jobs.finish(id, 0, 'ready')
   await jobs.finish(id, token, 'ready', hold)
   t.equal(await started(jobs), 'aa')
-})
-
-t.test('both options arrive before the last broker is upgraded', async t => {
-  const jobs = await open(t, {}, { jobs: { featureLevel: () => levelFor.keyLimits - 1 } })
-  const errorCode = ErrorCode.UNSUPPORTED_VERSION
-  t.match(await jobs.call(limitsRequest(rate)), { errorCode, errorMessage: /^keyRate needs feature level/ })
-  await put(jobs, 'a')
-  const [job] = await jobs.claim()
-  t.match(await jobs.call(finishRequest(job, 'ready', hold)), { errorCode, errorMessage: /^holdKey needs/ })
 })

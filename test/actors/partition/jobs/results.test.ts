@@ -6,7 +6,6 @@ import type { JobSettings } from '../../../../src/actors/partition/jobs/job-queu
 import { idleWaitMsMax } from '../../../../src/actors/partition/jobs/messages.ts'
 import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { expiredText } from '../../../../src/jobs/storage/storage.ts'
 import { deletionWaitMs } from '../../../broker/clock/kit.ts'
 import { type Jobs, setUp } from './kit.ts'
@@ -258,22 +257,15 @@ t.test('an expired TTR and a lost worker are last errors, and postponing without
   t.match(await jobs.find(a), { attempts: 2, lastError: takenBackErrors.lost })
 })
 
-for (
-  const [why, settings] of [
-    ['below the feature level', { featureLevel: () => levelFor.schedules - 1 }],
-    ['beyond their budget', limited({ errorsBytesMax: 1 })]
-  ] as const
-) {
-  t.test(`${why}, errors stay in the leader's memory`, async t => {
-    const jobs = await open(t, settings)
-    const id = await jobs.put('', { tube: 'a' })
-    await jobs.finish(id, (await take(jobs, 'a')).token, 'ready', { error: 'first' })
-    await bury(jobs, 'a', 'second')
-    t.same(await statuses(jobs, id), ['buried (second)'])
-    await jobs.restart()
-    t.same(await statuses(jobs, id), ['buried'])
-  })
-}
+t.test("beyond their budget, errors stay in the leader's memory", async t => {
+  const jobs = await open(t, limited({ errorsBytesMax: 1 }))
+  const id = await jobs.put('', { tube: 'a' })
+  await jobs.finish(id, (await take(jobs, 'a')).token, 'ready', { error: 'first' })
+  await bury(jobs, 'a', 'second')
+  t.same(await statuses(jobs, id), ['buried (second)'])
+  await jobs.restart()
+  t.same(await statuses(jobs, id), ['buried'])
+})
 
 t.test('a result that was stored while the clock was ahead expires after the correction', async t => {
   for (const restarts of [false, true]) {

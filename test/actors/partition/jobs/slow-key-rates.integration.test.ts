@@ -2,7 +2,6 @@
 import t, { type Test } from 'tap'
 import type { JobLimits } from '../../../../src/actors/partition/jobs/job-limits.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { shrinkLimits } from '../../../../src/storage/pending/slots.ts'
 import { override } from '../../../support/override.ts'
 import type { PartitionClusterOptions } from '../replicated-kit.ts'
@@ -244,12 +243,3 @@ for (const [jumpMs, lastsMs] of [[dayMs, 2000], [dayMs, Infinity], [-dayMs, Infi
     t.equal(await work(jobs), 'ab')
   })
 }
-
-t.test('a slow rate arrives before the last broker is upgraded', async t => {
-  const jobs = await open(t, {}, { jobs: { featureLevel: () => levelFor.slowKeyRates - 1 } })
-  t.match(await jobs.call(limitsRequest({ keyRate: 59, keyPerMs: hourMs })), {
-    errorCode: ErrorCode.UNSUPPORTED_VERSION,
-    errorMessage: /^a keyRate of less than one job a minute needs feature level 18/
-  })
-  t.equal((await jobs.call(limitsRequest({ keyRate: 60, keyPerMs: hourMs }))).errorCode, ErrorCode.NONE)
-})

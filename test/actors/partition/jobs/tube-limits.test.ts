@@ -2,7 +2,6 @@
 import t from 'tap'
 import { jobLimitsOf } from '../../../../src/actors/partition/jobs/job-limits.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { type Jobs, limitsRequest, setUp, textsOf } from './kit.ts'
 import { complete, flowRequest, leaves } from './results-kit.ts'
 
@@ -183,12 +182,9 @@ t.test('a repeated flow is recognised when there is no room for the keys of its 
 })
 
 t.test('what exceeds a bound is refused with its cause', async t => {
-  let level = levelFor.schedules - 1
   const jobLimits = { ...jobLimitsOf(), limitedTubesMax: 1, keysMax: 2 }
-  const jobs = await setUp({ initial: [1], jobs: { jobLimits, featureLevel: () => level } })
+  const jobs = await setUp({ initial: [1], jobs: { jobLimits } })
   const refused = (errorCode: number, errorMessage: RegExp): object => ({ errorCode, errorMessage })
-  t.match(await jobs.call(limitsRequest({ concurrency: 1 })), refused(ErrorCode.UNSUPPORTED_VERSION, /level 13/))
-  level++
   t.match(await jobs.call(limitsRequest({ rate: 1 })), refused(ErrorCode.INVALID_REQUEST, /period/))
   t.match(
     await jobs.call(limitsRequest({ rate: 1, perMs: 86_400_001 })),

@@ -5,7 +5,6 @@ import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { JobBodies } from '../../../../src/actors/partition/jobs/queue/job-bodies.ts'
 import { takenBackErrors } from '../../../../src/actors/partition/jobs/queue/job-changes.ts'
 import { JobResponses } from '../../../../src/actors/partition/jobs/job-responses.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { finishRequest, jobOf, type Jobs, limitsRequest, open } from './kit.ts'
 import { bury, complete, hourMs, leaves, putTree, take, waitRequest } from './results-kit.ts'
 
@@ -192,12 +191,6 @@ t.test('a job larger than a response is listed alone', async t => {
   const jobs = await open(t)
   for (const bytes of [2 ** 20, 1]) await jobs.put('', { body: Buffer.alloc(bytes) })
   t.same(idsOf(await find(jobs, { withBody: false })), [1])
-})
-
-t.test('a tube shows no size while an older broker may ask', async t => {
-  const jobs = await open(t, {}, { featureLevel: levelFor.tubeBytes - 1 })
-  await jobs.put('x')
-  t.notOk('bytes' in (await jobs.tubes('default'))[0])
 })
 
 t.test('a large body is read for one request at a time', async t => {

@@ -6,7 +6,6 @@ import { AppendProblem } from '../../../../src/protocol/domain/append-problem.ts
 import { Match, ConditionAction } from '../../../../src/protocol/domain/conditions.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { PendingStatus } from '../../../../src/protocol/domain/pending-status.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import type { RecordInput } from '../../../../src/protocol/record/records.ts'
 import { override } from '../../../support/override.ts'
 import type { PartitionCluster, PartitionClusterOptions, Replying } from '../replicated-kit.ts'
@@ -219,8 +218,7 @@ t.test('a full partition takes cancels, and a key that its batch has named is re
 })
 
 t.test('bad conditions reject the whole batch', async t => {
-  let level = levelFor.schedules
-  const { cluster, leader } = await setUp({ jobs: { featureLevel: () => level } })
+  const { cluster, leader } = await setUp()
   const end = leader.log.logEndOffset
   const moment = [{ key: 'ringmq-deliver-at', value: '0' }]
   const cases: ReadonlyArray<readonly [AppendProblem, RecordInput]> = [
@@ -244,10 +242,6 @@ t.test('bad conditions reject the whole batch', async t => {
       problem,
       badRecords: [1]
     })
-  }
-  level--
-  for (const tooNew of [record(null, { cancel: 'a' }), record('x', { ms: 1, priority: 1 })]) {
-    t.match(await cluster.call(leader, append(tooNew)), { problem: AppendProblem.conditionsLevel })
   }
   t.equal(leader.log.logEndOffset, end)
   await done(cluster)

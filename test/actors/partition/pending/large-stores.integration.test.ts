@@ -1,7 +1,6 @@
 /** The sequences of events of a store snapshot that is written in parts, or that moves to another thread. */
 import t, { type Test } from 'tap'
 import { replayLimits } from '../../../../src/actors/partition/pending/log-replay.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { brinkPauseMs } from '../../../../src/runtime/memory-budget.ts'
 import { readChecked } from '../../../../src/storage/disk/checked-file.ts'
 import { SnapshotReader, SnapshotWriter } from '../../../../src/storage/pending/store-snapshot.ts'
@@ -13,9 +12,9 @@ import { append, ask, done, later, put, setUp } from './kit.ts'
 
 const count = replayLimits.wholeSlotsMax + 100
 
-async function filled (t: Test, featureLevel = levelFor.storeInParts, partition = {}) {
+async function filled (t: Test, partition = {}) {
   override(t, replayLimits, { unsavedBytesMax: 0 })
-  const { cluster, leader } = await setUp({ initial: [1], featureLevel, partition })
+  const { cluster, leader } = await setUp({ initial: [1], partition })
   const ids = await put(
     cluster,
     leader,
@@ -56,7 +55,7 @@ t.test('a message ends while the parts are written, and then the power fails', a
 t.test('at the brink, the next part waits for a pause, during which the partition serves', async t => {
   const pauses = new VirtualScheduler()
   const kit = new MemoryKit({ scheduler: pauses })
-  const { cluster, leader, ids, files, start, beginSaving } = await filled(t, undefined, { budget: kit.memory })
+  const { cluster, leader, ids, files, start, beginSaving } = await filled(t, { budget: kit.memory })
   kit.reachBrink()
   await beginSaving()
   await cluster.run(1000)
@@ -73,7 +72,7 @@ t.test('at the brink, the next part waits for a pause, during which the partitio
 t.test('at the brink but without garbage, a stop makes no pauses, and hears of the parts', async t => {
   // Time never passes for this budget, so any pause would last for ever.
   const kit = new MemoryKit({ scheduler: new VirtualScheduler() })
-  const { cluster, leader, files, start } = await filled(t, undefined, { budget: kit.memory })
+  const { cluster, leader, files, start } = await filled(t, { budget: kit.memory })
   kit.reachBrink(0)
   async function stepsOfStop (): Promise<number> {
     let steps = 0
@@ -91,7 +90,7 @@ t.test('at the brink but without garbage, a stop makes no pauses, and hears of t
 t.test('a truncation ends a snapshot that pauses at the brink', async t => {
   const pauses = new VirtualScheduler()
   const kit = new MemoryKit({ scheduler: pauses })
-  const { cluster, leader } = await setUp({ featureLevel: levelFor.storeInParts, partition: { budget: kit.memory } })
+  const { cluster, leader } = await setUp({ partition: { budget: kit.memory } })
   t.teardown(async () => await done(cluster))
   const putMany = async () => await put(cluster, leader, ...Array.from({ length: count }, () => later('x', 3_600_000)))
   for (let i = 0; i < 3; i++) await putMany()
@@ -143,12 +142,16 @@ t.test('a start uses all parts, but replays the log if a later one is damaged or
   }
 })
 
-t.test('earlier versions can read the file until the feature level rises', async t => {
-  for (const level of [levelFor.storeInParts - 1, levelFor.storeInParts]) {
-    const { cluster, leader, files } = await filled(t, level)
-    await leader.stop()
-    const [path] = await files()
-    t.equal(await cluster.within(readChecked(leader.disk, path!, 1)) !== undefined, level < levelFor.storeInParts)
+t.test('a large file in one piece, as earlier versions wrote it, is loaded too', async t => {
+  for (const wholeSlotsMax of [replayLimits.wholeSlotsMax, Infinity]) {
+    await t.test(`with up to ${wholeSlotsMax} slots in one piece`, async t => {
+      override(t, replayLimits, { wholeSlotsMax })
+      const { cluster, leader, files, start } = await filled(t)
+      await leader.stop()
+      const [path] = await files()
+      t.equal(await cluster.within(readChecked(leader.disk, path!, 1)) !== undefined, wholeSlotsMax === Infinity)
+      t.equal(await start(), count)
+    })
   }
 })
 

@@ -2,7 +2,6 @@
 import t from 'tap'
 import { type JobScheduleTiming, timingOf } from '../../../../src/client/schedule-timing.ts'
 import type { UnconfirmedJump } from '../../../../src/base/timing/dates.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { batchHeaderBytes, isControl, recordCountOf } from '../../../../src/protocol/record/record-batch.ts'
 import { readRecords, type RecordInput } from '../../../../src/protocol/record/records.ts'
 import { Jobs, setUp as setUpJobs } from '../jobs/kit.ts'
@@ -223,14 +222,5 @@ t.test('the due time of a duration can be given back as a date', async t => {
   t.same(values(site.leader), [])
   await runTo(21_000 + marginMs)
   t.same(values(site.leader), ['snoozed'])
-  await site.done()
-})
-
-t.test('below the feature level of the columns, all goes by the estimate', async t => {
-  const { cluster, site, startMs, runTo, begin } = await start(hourMs, { featureLevel: levelFor.jumpDelays - 1 })
-  begin()
-  await put(cluster, site.leader, at('dated', startMs + minuteMs))
-  await runTo(5000)
-  t.same(values(site.leader), ['dated'])
   await site.done()
 })

@@ -1,7 +1,6 @@
 /** Waiting messages that are stored compressed. */
 import { createHash } from 'node:crypto'
 import t from 'tap'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { unpack } from '../../../../src/storage/pending/packs.ts'
 import { Codec, compress } from '../../../../src/protocol/record/compression.ts'
 import { encodeRecords, frameBatch, type RecordInput } from '../../../../src/protocol/record/records.ts'
@@ -35,21 +34,11 @@ t.test("they take the producer's codec, and are delivered unchanged in any order
   await done(cluster)
 })
 
-t.test("they take the topic's codec, once all brokers can read it", async t => {
-  let level = levelFor.schedules - 1
-  const { cluster, leader } = await setUp({
-    settings: { 'compression.type': 'lz4' },
-    jobs: { featureLevel: () => level }
-  })
-  const stored = async (): Promise<number> => {
-    const before = leader.log.bytes
-    await put(cluster, leader, ...range(50).map(i => later(order(i), 1000)))
-    return leader.log.bytes - before
-  }
-  const plainBytes = await stored()
-  t.ok(plainBytes > 50 * order(0).length)
-  level++
-  t.ok(await stored() < plainBytes / 4)
+t.test("they take the topic's codec", async t => {
+  const { cluster, leader } = await setUp({ settings: { 'compression.type': 'lz4' } })
+  const before = leader.log.bytes
+  await put(cluster, leader, ...range(50).map(i => later(order(i), 1000)))
+  t.ok(leader.log.bytes - before < 50 * order(0).length / 4)
   const { messages: [{ bytes }] } = await cluster.call(leader, ask('query', leader.log.logEndOffset - 1))
   t.ok(bytes >= order(49).length, 'a query gives the size of the message')
   await done(cluster)

@@ -3,7 +3,6 @@ import t from 'tap'
 import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
 import { conditionLimits } from '../../../../src/actors/partition/pending/waiting-conditions.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { AppendProblem } from '../../../../src/protocol/domain/append-problem.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { PendingStatus } from '../../../../src/protocol/domain/pending-status.ts'
@@ -259,7 +258,7 @@ t.test('a nearly full disk takes no message, and a fuller one delivers none unti
 })
 
 t.test('messages that wait compressed are read singly, and delivered in any order', async t => {
-  const { cluster, leader, call, partition } = await open({ featureLevel: levelFor.schedules })
+  const { cluster, leader, call, partition } = await open()
   const texts = times(20, index => `${index} `.repeat(50))
   const records = texts.map((text, index) => later(text, 1000 - 30 * index))
   const input = { records, attributes: Codec.gzip, timestamp: 1_700_000_000_000 }

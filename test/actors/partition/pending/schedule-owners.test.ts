@@ -33,7 +33,7 @@ function set (
 }
 const trigger = (name: string) => ({ kind: 'control-schedule', name, tube: '', action: 'trigger', sender: shop })
 
-async function open (featureLevel = 14) {
+async function open () {
   const state = { isCurrent: true, deniedTube: '', rate: 1e9 }
   const buckets = new QuotaBuckets()
   const ownerRights: OwnerRights = {
@@ -48,7 +48,7 @@ async function open (featureLevel = 14) {
         jobs.cluster.scheduler.clock.monotonicMs()
       )
   }
-  const jobs = await setUp({ ownerRights, featureLevel })
+  const jobs = await setUp({ ownerRights })
   const list = async (): Promise<any[]> => (await jobs.call({ kind: 'list-schedules', after: '', tube: '' })).schedules
   const runs = async (tube: string): Promise<number> =>
     (await jobs.call({ kind: 'find-job', id: 0, tube, state: 'ready', limit: 100, withBody: false })).jobs.length
@@ -104,11 +104,5 @@ t.test('the schedules of an owner share its quota in turns, even if they wait fo
   state.rate = 1e9
   await jobs.cluster.run(2000)
   t.ok(await runs('c') >= 5, 'a raised quota ends the wait')
-  await jobs.done()
-})
-
-t.test('no owner is stored while an older broker may have to replay it', async t => {
-  const { jobs } = await open(13)
-  t.has(await jobs.call(set('sweep', { every: '1h' })), { errorCode: ErrorCode.NONE, schedules: [{ owner: '' }] })
   await jobs.done()
 })

@@ -276,9 +276,9 @@ t.test('a leader holds a thousand requests', async t => {
   await done(cluster)
 })
 
-t.test('a new timing keeps the newest overdue run, unless an older broker may lead', async t => {
-  for (const [featureLevel, every, dropped] of [[13, '20s', 4], [13, '10s', 0], [14, '20s', 3]] as const) {
-    const { cluster, leader } = await setUp({ initial: [1], featureLevel })
+t.test('a new timing keeps the newest overdue run', async t => {
+  for (const [every, dropped] of [['10s', 0], ['20s', 3]] as const) {
+    const { cluster, leader } = await setUp({ initial: [1] })
     await cluster.call(leader, set('beat', {}, { every: '10s', window: '1h' }))
     cluster.aheadMs = 50_000
     const { schedules } = await cluster.call(leader, set('beat', {}, { every, window: '1h' }))

@@ -172,32 +172,6 @@ t.test('a tick waits for the last run if it found no leader, but not if the cloc
   await jobs.done()
 })
 
-t.test('a cluster with older brokers refuses what those could not replay', async t => {
-  const jobs = await setUpJobs({ featureLevel: 13 })
-  const request = set('sweep', { every: '3650d' }, 'a') as { template: object }
-  await jobs.call(request)
-  const end = jobs.leader.log.logEndOffset
-  const changed = [{ tube: 'b' }, { keepFailedMs: 1 }, { onChildFailure: 'fail' }].map(more => ({
-    ...request,
-    template: { ...request.template, ...more }
-  }))
-  for (const refused of [control('pause'), control('trigger'), ...changed]) {
-    t.match(await jobs.call(refused), { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: /feature level 14/ })
-  }
-  t.match(await jobs.call(control('show')), { template: { tube: 'a' } })
-  t.equal(jobs.leader.log.logEndOffset, end)
-  await jobs.done()
-})
-
-t.test('runs cannot wait while an older broker may become the leader', async t => {
-  const jobs = await setUpJobs({ featureLevel: 14 })
-  t.match(await jobs.call(set('sweep', { every: '1h', overlap: 'wait' }, 'a')), {
-    errorCode: ErrorCode.UNSUPPORTED_VERSION,
-    errorMessage: /feature level 15/
-  })
-  await jobs.done()
-})
-
 t.test('ticks wait while the queue is full, and then count as missed', async t => {
   const jobs = await setUpJobs({ settings: { 'ringmq.pending.max': '2' } })
   await jobs.call(set('sweep', { every: '1s', window: '1s', overlap: 'allow' }, 'default'))

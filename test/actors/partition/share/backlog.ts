@@ -35,7 +35,6 @@ export function workOff (backlog: Backlog): { timesRead: number, ms: number, par
   const random = seededRandom(1)
   const keys = range(0, count).map(() => Math.floor(keyOf(random.next())))
   const leader = new Leader('key', { deliveryLimit: 0, backoffMs: 200, lockMs: 600_000 })
-  leader.featureLevel = 16
   // Checking a full window after each event would take most of the time.
   leader.groups.checkInvariants = () => {}
   for (let at = 0; at < count; at += batchRecords) {

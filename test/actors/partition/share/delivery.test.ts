@@ -70,10 +70,9 @@ t.test('a failed head backs off, and blocks only its key', async t => {
   t.equal(leader.describe().keys[0].failingMs, 91_000, 'the next leader knows the age of the failure')
 })
 
-t.test('at level 14, other keys pass a failing one until it fills the window, and saves stay small', async t => {
-  lowerLimits(t, { windowMax: 500, saveBytesPerSecond: Infinity })
+t.test('without parking, other keys pass a failing one until it fills the window, and saves stay small', async t => {
+  lowerLimits(t, { windowMax: 500, saveBytesPerSecond: Infinity, parkedKeysMax: 0 })
   const leader = new Leader('key').append(...Array(6).fill('ab'.repeat(100)))
-  leader.featureLevel = 14
   leader.take('A', 1)
   leader.acknowledge('B', 'accept', leader.take('B'))
   t.match(leader.describe(), { waitReason: null }, 'a healthy backlog is no reason for an alert')

@@ -1,4 +1,4 @@
-/** Two keys whose narrow hashes are equal, across parking, changes of leader, moves and feature levels. */
+/** Two keys whose narrow hashes are equal, across parking, changes of leader and moves. */
 import t, { type Test } from 'tap'
 import { decodeState } from '../../../../src/actors/partition/share/saved-state.ts'
 import { buildBatch } from '../../../../src/protocol/record/records.ts'
@@ -8,6 +8,13 @@ const [failing, other] = ['customer-15097', 'customer-23831']
 const batch = (key: string, count = 1): Uint8Array =>
   buildBatch({ records: range(0, count).map(() => ({ key, value: '' })) })
 
+/** The whole state that feature level 15 saved for `blocked(t, 150)`, with the narrow hash 1,501,679,819. */
+const narrowState = Buffer.from(
+  '9702000192a4736c6f77a6776f726b657298010000ce000925cc010001ce000927c0c4061392f18c011481a67061726b656494' +
+    'ce5981d0cb0acc8ccc8c',
+  'hex'
+)
+
 function work (leader: Leader): number[] {
   return range(0, 60).flatMap(() => {
     leader.pass(50)
@@ -16,9 +23,9 @@ function work (leader: Leader): number[] {
 }
 
 /** Returns a leader with `count` records of one key, of which the first is locked. */
-function blocked (t: Test, featureLevel: number, count: number): Leader {
+function blocked (t: Test, count: number): Leader {
   lowerLimits(t, { windowMax: 100 })
-  const leader = Object.assign(new Leader('key', { lockMs: 600_000, inheritsLocks: true }), { featureLevel })
+  const leader = new Leader('key', { lockMs: 600_000, inheritsLocks: true })
   leader.append(batch(failing, count), 'x').take('slow', 1)
   t.same(work(leader), [count])
   return leader
@@ -26,31 +33,27 @@ function blocked (t: Test, featureLevel: number, count: number): Leader {
 
 for (const count of [2, 150]) {
   t.test(`a key passes ${count} records of the other`, async t => {
-    const leader = blocked(t, 16, count)
+    const leader = blocked(t, count)
     t.same(work(leader.append(batch(other))), [count + 1])
     leader.move()
     t.same(work(leader.append(batch(other), batch(failing))), [count + 2])
     leader.changeLeader()
     t.same(work(leader.append(batch(other), batch(failing))), [count + 4])
   })
-
-  t.test(`${count} records keep their narrow hash when the level rises and the partition moves`, async t => {
-    const leader = blocked(t, 15, count)
-    leader.featureLevel = 16
-    leader.move()
-    t.same(work(leader.append(batch(failing))), [])
-    leader.acknowledge('slow', 'accept', [0])
-    t.same(work(leader), [...range(1, count), count + 1])
-  })
 }
 
-for (const [before, after, hash] of [[15, 16, 1_501_679_819], [16, 15, 2_512_265_312_063_691]] as const) {
-  t.test(`a leader at level ${after} goes on with the keys that were parked at level ${before}`, async t => {
-    const leader = blocked(t, before, 150)
-    const whole = leader.saves.findLast(save => save.sequence === save.wholeSequence)!
-    t.same([...decodeState(whole.bytes, new Uint8Array(0), 0).parked.keys()], [hash], 'the hash never changes')
-    leader.featureLevel = after
+t.test('the wide hash of a parked key never changes', async t => {
+  const whole = blocked(t, 150).saves.findLast(save => save.sequence === save.wholeSequence)!
+  t.same([...decodeState(whole.bytes, new Uint8Array(0), 0).parked.keys()], [2_512_265_312_063_691])
+})
+
+for (const moves of [false, true]) {
+  t.test(`a key that was parked under its narrow hash keeps its order${moves ? ' across a move' : ''}`, async t => {
+    const leader = blocked(t, 150)
+    Object.assign(leader.saves.findLast(save => save.sequence === save.wholeSequence)!, { bytes: narrowState })
     leader.changeLeader()
+    t.same(work(leader), [])
+    if (moves) leader.move()
     t.same(work(leader.append(batch(failing))), [])
     leader.acknowledge('slow', 'accept', [0])
     t.same(work(leader), [...range(1, 150), 151])

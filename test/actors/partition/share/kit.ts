@@ -72,7 +72,6 @@ export class Leader {
   gone: string[] = []
   renewing: string[] = []
   stateEpoch = 0
-  featureLevel = 15
   /** A slow coordinator replies once it is up again, and requests to an absent one fail at once. */
   coordinator: 'up' | 'slow' | 'absent' = 'up'
   isCoordinatorFull = false
@@ -153,10 +152,9 @@ export class Leader {
       else done(undefined, unpooledLease(this.#read(offset)), 0)
     }
     const { replica, visible, memory } = this
-    const featureLevel = (): number => this.featureLevel
     const isDraining = (): boolean => this.isDraining
     const clock = { dueMs: () => this.now + this.dateOffsetMs, unconfirmedJump: () => this.hasClockJump || undefined }
-    this.io = { clock, replica, visible, memory, events, read, isDraining, featureLevel } as unknown as ShareIo
+    this.io = { clock, replica, visible, memory, events, read, isDraining } as unknown as ShareIo
     this.groups = new ShareGroups(this.io)
   }
 

@@ -1,7 +1,6 @@
 /** Expired locks, late acknowledgements, and the longer locks of clients that buffer responses. */
 import t from 'tap'
 import { LockDurations } from '../../../../src/actors/partition/share/lock-durations.ts'
-import { decode } from '../../../../src/base/encoding/msgpack.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { Leader, lowerLimits } from './kit.ts'
 
@@ -133,15 +132,12 @@ t.test('a lock allows for leaders and open responses, also at the next leader', 
   }
 })
 
-t.test('the SDK, unordered groups and clusters with older brokers keep one duration', async t => {
+t.test('the SDK and unordered groups keep one duration', async t => {
   const sdk = ordered('a', 3)
   const unordered = Object.assign(new Leader('none', { lockMs }), { leaders: 3 }).append('a')
-  const mixed = Object.assign(ordered('a', 3), { featureLevel: 14 })
   sdk.take('anna')
   unordered.takeAhead('anna', 1)
-  mixed.takeAhead('anna', 1)
-  t.same([sdk, unordered, mixed].map(secondsUntilFree), [10, 10, 10])
-  t.ok(mixed.saves.every(({ bytes }) => decode<number[]>(bytes)[0] === 1))
+  t.same([sdk, unordered].map(secondsUntilFree), [10, 10])
 })
 
 t.test('a lock follows an assignment that has just grown, and a smaller one only later', async t => {

@@ -34,17 +34,15 @@ t.test("neither a new group nor the broker's own entries cause a loss", async t 
   t.same([leader.drain('m'), leader.reports], [[[5]], []])
 })
 
-t.test('a loss reaches a coordinator that was away, unless it may be too old for reports', async t => {
-  for (const [featureLevel, expected] of [[15, [2]], [14, []]] as const) {
-    const leader = Object.assign(new Leader('key'), { featureLevel }).append('aaa')
-    leader.take('m')
-    leader.coordinator = 'absent'
-    deleteBelow(leader, 3)
-    leader.coordinator = 'up'
-    leader.pass(2000)
-    leader.acknowledge('m', 'accept', [0])
-    t.same(reportsOf(leader).map(({ lostCount }) => lostCount).filter(Boolean), expected)
-  }
+t.test('a loss reaches a coordinator that was away', async t => {
+  const leader = new Leader('key').append('aaa')
+  leader.take('m')
+  leader.coordinator = 'absent'
+  deleteBelow(leader, 3)
+  leader.coordinator = 'up'
+  leader.pass(2000)
+  leader.acknowledge('m', 'accept', [0])
+  t.same(reportsOf(leader).map(({ lostCount }) => lostCount).filter(Boolean), [2])
 })
 
 t.test('parked records count as lag until they are deleted, and then as lost', async t => {

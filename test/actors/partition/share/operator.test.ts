@@ -145,10 +145,10 @@ t.test('a hung key is listed among many failing ones, and errors are bounded', a
   t.same(keys.flatMap(({ lastError }: any) => lastError ?? []), ['error 0', 'error 1'])
 })
 
-for (const [featureLevel, parkedKeysMax, isFull] of [[14, 10, true], [15, 0, true], [15, 10, false]] as const) {
-  t.test(`a healthy burst beside an idle member at level ${featureLevel}, with ${parkedKeysMax} parked keys`, async t => {
+for (const [parkedKeysMax, isFull] of [[0, true], [10, false]] as const) {
+  t.test(`a healthy burst beside an idle member, with ${parkedKeysMax} parked keys`, async t => {
     lowerLimits(t, { windowMax: 100, parkedKeysMax })
-    const leader = Object.assign(new Leader('key'), { featureLevel }).append('a'.repeat(300), 'b')
+    const leader = new Leader('key').append('a'.repeat(300), 'b')
     for (let round = 0; round < 20; round++) {
       leader.acknowledge('A', 'accept', leader.take('A'))
       leader.pass(100)
@@ -194,10 +194,10 @@ t.test('a description says when the keys of a saved state are not all known', as
 })
 
 t.test('a full window is blocked if half of it waits behind heads that have failed or were renewed', async t => {
-  lowerLimits(t, { windowMax: 10 })
+  lowerLimits(t, { windowMax: 10, parkedKeysMax: 0 })
   for (const type of ['release', 'renew'] as const) {
     for (const [keys, isBlocked] of [['aaaaabbbbb', true], ['aaaabbbbbb', false], ['aaaaaabbb', false]] as const) {
-      const leader = Object.assign(new Leader('key'), { featureLevel: 14 }).append(keys)
+      const leader = new Leader('key').append(keys)
       leader.take('A')
       leader.acknowledge('A', type, [0])
       t.equal(leader.describe().isWindowFull, isBlocked, `${keys} after a ${type}`)
@@ -206,9 +206,9 @@ t.test('a full window is blocked if half of it waits behind heads that have fail
 })
 
 t.test('a window is starved if it has not advanced by half in a second, until a lock after the last fetch', async t => {
-  lowerLimits(t, { windowMax: 10 })
+  lowerLimits(t, { windowMax: 10, parkedKeysMax: 0 })
   const after = (advance: number, ms: number, count = 30): Leader => {
-    const leader = Object.assign(new Leader('key', { lockMs: 5000 }), { featureLevel: 14 }).append('a'.repeat(count))
+    const leader = new Leader('key', { lockMs: 5000 }).append('a'.repeat(count))
     leader.pass(3000)
     for (const offset of leader.take('A')) leader.acknowledge('A', 'accept', [offset])
     for (let left = advance - 1; left > 0; left--) leader.acknowledge('A', 'accept', leader.take('A'))

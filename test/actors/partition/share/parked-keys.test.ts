@@ -15,7 +15,7 @@ import type { Outbox } from '../../../../src/runtime/actor.ts'
 import { batchesOf, batchOf, Leader, lowerLimits, range } from './kit.ts'
 
 const failed: RecordState = { ...undelivered, deliveryCount: 1, failedAt: 1 }
-const hashOf = (key: string): number => new Chunk(0, 1, new BufferPool(), batchOf(key), true).keyAt(0)
+const hashOf = (key: string): number => new Chunk(0, 1, new BufferPool(), batchOf(key), true, true).keyAt(0)
 
 t.test("a range holds its key's offsets from its first to before its end", async t => {
   const parked = new ParkedKeys()

@@ -76,13 +76,9 @@ t.test('a window that advances quickly parks nothing', async t => {
   t.ok(leader.saves.every(({ bytes }) => bytes[1] === 1))
 })
 
-t.test('parking waits for feature level 15, and a leader with older metadata keeps what is parked', async t => {
+t.test('a new leader keeps what is parked', async t => {
   const leader = blocked(t)
-  leader.featureLevel = 14
-  t.same(work(leader), [])
-  leader.featureLevel = 15
   t.same(work(leader), [1000])
-  leader.featureLevel = 14
   leader.changeLeader()
   t.same(repair(leader, 99), range(1, 100))
   leader.changeLeader()
@@ -169,7 +165,7 @@ t.test('a restored state keeps a range, under a hash that never changes', async 
   const restored = clippedState(whole.bytes, whole === saves.at(-1) ? nothing : saves.at(-1)!.bytes, 600, 1)
   t.match(restored, { startOffset: 0, finishedCount: 0 })
   const ranges = [...decodeState(restored.bytes, nothing, 0).parked.values()]
-  t.same(ranges, [{ hash: 1_405_766_046, first: 10, end: 600, count: 590 }])
+  t.same(ranges, [{ hash: 1_501_296_486_664_606, first: 10, end: 600, count: 590 }])
 })
 
 t.test('a batch that cannot be opened waits for all parked records', async t => {

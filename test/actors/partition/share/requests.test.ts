@@ -62,8 +62,6 @@ t.test('a group without members opens only for a skip or a late acknowledgement'
   const skip = leader.skip(0)
   leader.pass(1000)
   t.hasStrict(skip, { errorCode: NONE, refusal: null })
-  const old = Object.assign(new Leader('key'), { isGroupEmpty: true, featureLevel: 14 }).append('a')
-  t.equal(old.acknowledge('A', 'accept', [0]).errorCode, INVALID_RECORD_STATE)
   const unknown = Object.assign(new Leader('key'), { isGroupUnknown: true }).append('a')
   t.same(codesOf([unknown.skip(0), unknown.acknowledge('A', 'accept', [0])]), [
     GROUP_ID_NOT_FOUND,

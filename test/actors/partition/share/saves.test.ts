@@ -28,20 +28,18 @@ t.test('a new leader gets every column of a record, with times that count from i
     [{ ...failing, failedAt: 4000, lockExpiries: 2, groupSize: 4 }, { failedAt: 99_000 }],
     [{ ...failing, failedAt: 1500, expired }, { failedAt: 97_000, expired: { ...expired, barredUntil: 102_000 } }]
   ]
-  const bytes = encodeState(windowWith(pairs.map(([state]) => state)), true, 1, 5000, 15)
+  const bytes = encodeState(windowWith(pairs.map(([state]) => state)), true, 1, 5000)
   t.same(
     [...decodeState(bytes, none, 100_000).records.values()].map(state => [textOf(state), state.expired]),
     pairs.map(([state, changes]) => [textOf({ ...state, ...changes }), changes.expired ?? null])
   )
 })
 
-t.test('a state has the second form only if it needs it, and every broker can read it', async t => {
-  const formOf = (state: RecordState, level: number): number =>
-    decode<number[]>(encodeState(windowWith([state]), true, 1, 0, level))[0]!
+t.test('a state has the second form only if it needs it', async t => {
+  const formOf = (state: RecordState): number => decode<number[]>(encodeState(windowWith([state]), true, 1, 0))[0]!
   const suspect = { ...locked, groupSize: 2 }
-  t.same([formOf(locked, 15), formOf(suspect, 14), formOf(suspect, 15)], [1, 1, 2])
   const postponed = { ...undelivered, until: 9000, dueDateMs: 9000, postponements: 1 }
-  t.same([formOf(postponed, 16), formOf(postponed, 17)], [1, 2])
+  t.same([locked, suspect, postponed].map(formOf), [1, 2, 2])
 })
 
 t.test('parked keys keep their deletions, and a save of changes lists only those that have changed', async t => {

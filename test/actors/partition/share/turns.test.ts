@@ -145,14 +145,6 @@ t.test('a suspect that merely fails is cleared until its next lock expiry', asyn
   t.match(leader.acquire('A'), { ranges: [0, 0, 5], lapses: [3], suspectsMax: 1 })
 })
 
-t.test('suspects come singly while an older broker may lead', async t => {
-  const leader = withSuspects(9)
-  leader.featureLevel = 14
-  t.same(offsetsOf(leader.acquireWith('A', asSdk)), [0])
-  crash(leader)
-  t.same(leader.acquire('A').lapses, [2])
-})
-
 t.test('suspects come apart from other retries, and only with those of their own group size', async t => {
   const leader = withSuspects(8).append('-')
   t.same([leader.take('A'), leader.take('B')], [range(0, 4), [8]])

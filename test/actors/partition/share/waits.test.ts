@@ -1,6 +1,5 @@
 /** Members choose how long a record waits after they have released it or given it back. */
 import t, { type Test } from 'tap'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { Leader } from './kit.ts'
 
 const hourMs = 3_600_000
@@ -54,7 +53,7 @@ t.test('postponed records take turns as retries, and the member learns which the
 
 /** Returns a leader at which the first record of each key has just been postponed. */
 function postponing (keys: string, waitMs: number, more: Partial<Leader> = {}): Leader {
-  const leader = Object.assign(new Leader('key'), { featureLevel: levelFor.postponements }, more).append(keys)
+  const leader = Object.assign(new Leader('key'), more).append(keys)
   const offsets = leader.take('x')
   leader.acknowledge('x', 'giveBack', offsets, false, offsets.flatMap(offset => [offset, waitMs]))
   return leader
@@ -105,9 +104,7 @@ t.test('a wait that begins during a clock jump keeps its length when the date is
 })
 
 t.test('a postponement counts once, and the count outlasts a failure, a stop and a change of leader', async t => {
-  const leader = Object.assign(new Leader('key', { backoffMs: 0 }), { featureLevel: levelFor.postponements }).append(
-    'abc'
-  )
+  const leader = new Leader('key', { backoffMs: 0 }).append('abc')
   const offsets = leader.take('x')
   for (let copies = 0; copies < 2; copies++) leader.acknowledge('x', 'giveBack', offsets, false, [1, 0])
   leader.acknowledge('x', 'release', leader.take('x'), false, [1, 0])
@@ -130,14 +127,12 @@ t.test('an operator ends the wait of a key, of an offset or of all records, but 
   t.equal(new Leader('none').append('a').retry(-1, 'a').refusal, 'unordered')
 })
 
-t.test('a new leader of a stopped group finds the key by either hash, and saves the end of its wait', async t => {
-  for (const featureLevel of [15, levelFor.postponements]) {
-    const leader = postponing('abb', hourMs, { featureLevel })
-    leader.changeLeader()
-    leader.isGroupEmpty = true
-    t.equal(leader.retry(-1, 'b').retried, 1)
-    leader.changeLeader()
-    leader.isGroupEmpty = false
-    t.same(leader.take('x'), [1])
-  }
+t.test('a new leader of a stopped group finds the key by its hash, and saves the end of its wait', async t => {
+  const leader = postponing('abb', hourMs)
+  leader.changeLeader()
+  leader.isGroupEmpty = true
+  t.equal(leader.retry(-1, 'b').retried, 1)
+  leader.changeLeader()
+  leader.isGroupEmpty = false
+  t.same(leader.take('x'), [1])
 })

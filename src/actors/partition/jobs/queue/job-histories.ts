@@ -7,7 +7,7 @@ export interface JobHistory {
   releases: number
   buries: number
   kicks: number
-  /** The job's last error, kept here if the feature level or the memory limit prevents storing it with the job. */
+  /** The job's last error, kept here if the memory limit prevents storing it with the job. */
   lastError?: string | undefined
 }
 

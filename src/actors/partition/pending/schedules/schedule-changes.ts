@@ -8,7 +8,6 @@ import {
   afterPause,
   afterRun,
   afterSet,
-  dropUntil,
   lossOfChange,
   planTrigger
 } from '../../../../protocol/domain/schedules/progression.ts'
@@ -19,7 +18,7 @@ import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { ControlSchedule, DeleteSchedule, SchedulesFound, SetSchedule } from '../../messages.ts'
 import { ownerColumn } from './owners.ts'
-import { levelRejection, type ScheduleDependencies } from './dependencies.ts'
+import type { ScheduleDependencies } from './dependencies.ts'
 import type { Receipts } from './receipts.ts'
 import { needsPacking, type Rejection } from './runs.ts'
 import { writeBody } from '../slot-bodies.ts'
@@ -58,11 +57,6 @@ export class ScheduleChanges {
     const previous = existing && { table: existing.timetable!, before: this.#table.progressionOf(existing) }
     const droppedBefore = previous?.before.droppedTicks ?? 0
     const isNewTiming = previous === undefined || !hasSameTicks(previous.table.timing, timing)
-    // During a cluster upgrade, older brokers cannot handle overdue runs that remain from a schedule's previous timing.
-    // So if the timing changes then, drop those runs.
-    if (previous !== undefined && !this.#table.hasControl && isNewTiming) {
-      previous.before = dropUntil(previous.table, previous.before, dateMs)
-    }
     // A new timing goes by the machine's clock, so it must not wait for a date that the estimate has reached.
     // An unchanged timing, as workers set it at their start, stays with its clock and keeps the runs that it misses.
     const mark = isNewTiming ? machineColumns(time.jump) : undefined
@@ -75,7 +69,7 @@ export class ScheduleChanges {
     if (existing !== undefined) this.hold(existing)
     const schedule = existing ?? this.#table.add(name, tube)
     const packing = needsPacking(template) && { isPacked: 1 }
-    const owning = sender !== undefined && this.#table.hasControl && { owner: ownerColumn(sender, template) }
+    const owning = sender !== undefined && { owner: ownerColumn(sender, template) }
     this.#table.owners.forget(schedule)
     const columns: JobColumns & Due = {
       due: fixedDeadline(after.position.dueMs),
@@ -93,7 +87,7 @@ export class ScheduleChanges {
         keepMs,
         ...packing,
         ...owning,
-        ...this.#table.columnsOf(schedule, after, mark ?? this.#table.jumpColumnsOf(schedule, after))
+        ...this.#table.columnsOf(after, mark ?? this.#table.jumpColumnsOf(schedule, after))
       }
     }
     // Despite the name, `relocated` moves nothing here. It creates or overwrites the stored schedule with this id.
@@ -159,7 +153,7 @@ export class ScheduleChanges {
     if (loss !== undefined) this.#table.reportLoss(schedule, loss, dateMs)
   }
 
-  #setProblem ({ name, template: { tube } }: SetSchedule, existing: Schedule | undefined): Rejection | undefined {
+  #setProblem ({ template: { tube } }: SetSchedule, existing: Schedule | undefined): Rejection | undefined {
     const { space, memory } = this.#dependencies
     // Updating a schedule requires less free disk space than creating one. Workers set their schedules at startup, and
     // must be able to start on a nearly full disk to clear the backlog.
@@ -180,9 +174,7 @@ export class ScheduleChanges {
     )
     if (overQuota !== undefined) return [ErrorCode.POLICY_VIOLATION, overQuota]
     const refusal = memory.refusal('schedules', { table: this, held: this.#table.count, added: 1 })
-    if (refusal !== undefined) return [refusal.errorCode, refusal.text]
-    if (this.#table.named(name).size === 0) return undefined
-    return levelRejection(this.#dependencies, 'schedules with the same name in several tubes')
+    return refusal && [refusal.errorCode, refusal.text]
   }
 
   #commit (
@@ -193,7 +185,7 @@ export class ScheduleChanges {
   ): undefined {
     const { runs, entries, whenApplied } = this.#dependencies
     const table = this.#table
-    if (retry && table.hasControl) this.#receipts.write(retry, { id: table.takeId(), tube: schedule.tube, run }, dateMs)
+    if (retry) this.#receipts.write(retry, { id: table.takeId(), tube: schedule.tube, run }, dateMs)
     whenApplied(runs.append(entries, dateMs, out), out => {
       table.release(schedule)
       applied()

@@ -27,9 +27,9 @@ import type {
   SeenSchedule
 } from '../../messages.ts'
 import { readBodies, type SlotBodies } from '../slot-bodies.ts'
-import { cronTickWork, levelRejection, type ScheduleDependencies } from './dependencies.ts'
+import { cronTickWork, type ScheduleDependencies } from './dependencies.ts'
 import type { Receipts } from './receipts.ts'
-import { flowTubesOf, needsPacking, type Rejection } from './runs.ts'
+import { flowTubesOf, type Rejection } from './runs.ts'
 import { type Call, type NamedRequest, ScheduleChanges } from './schedule-changes.ts'
 import { describeTicks, type Schedule, type ScheduleTable } from './schedule-table.ts'
 import type { ScheduleBodiesRead } from './ticks.ts'
@@ -148,18 +148,11 @@ export class ScheduleRequests {
     const { runs, zones } = this.#dependencies
     if (runs.access?.canDecide(request) === false) return notLeader
     if (this.#open.size >= openMax || this.#openBytes >= openBytesMax) return [ErrorCode.THROTTLING_QUOTA_EXCEEDED]
-    if (request.kind === 'control-schedule' && request.action !== 'show') {
-      return levelRejection(this.#dependencies, 'pauses and triggers of schedules')
-    }
     if (request.kind !== 'set-schedule') return undefined
     const { name, timing, template } = request
     const problem = scheduleNameProblem(name) ?? timingProblem(timing, zones)
     if (problem !== undefined) return [ErrorCode.INVALID_REQUEST, problem]
-    return runs.check(request) ?? this.#flowDenial(request, template) ??
-      (timing.overlap === 'wait'
-        ? levelRejection(this.#dependencies, 'runs that wait', 'waitingRuns')
-        : undefined) ??
-      (needsPacking(template) ? levelRejection(this.#dependencies, 'schedules with flows or keepFailed') : undefined)
+    return runs.check(request) ?? this.#flowDenial(request, template)
   }
 
   /** Serves a request, or returns false if it has to wait. */
