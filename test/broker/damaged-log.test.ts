@@ -89,7 +89,6 @@ async function made (
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     logs,
     memory: new MemoryBudget(),
-    featureLevel: () => 0,
     schedules: async () => (await import('../../src/actors/partition/pending/schedules/schedules.ts')).Schedules,
     coordinators: async () => await import('../../src/broker/partitions/coordinator-shards.ts'),
     metrics: { add: () => {}, set: () => {} },

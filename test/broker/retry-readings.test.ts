@@ -1,5 +1,4 @@
 import t from 'tap'
-import { levelFor } from '../../src/protocol/domain/versions.ts'
 import { readRetries } from '../../src/broker/sampling/retry-readings.ts'
 import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import type { Gateway } from '../../src/net/gateway/gateway.ts'
@@ -15,10 +14,10 @@ const topics = ['orders.billing.retry', 'orders.billing.dlq', 'other.retry'].map
 }))
 
 /** Reads on broker 1, which leads the first partition of each topic. */
-async function read (remoteReply: object, featureLevel = levelFor.pendingCount, hasTime = true) {
+async function read (remoteReply: object, hasTime = true) {
   const kinds: string[] = []
   const gateway = {
-    metadata: { cluster: { self: 1, featureLevel, brokers: [{ nodeId: 2, member: 2 }] }, topics: () => topics },
+    metadata: { cluster: { self: 1, brokers: [{ nodeId: 2, member: 2 }] }, topics: () => topics },
     callAsync: async (_: number, { kind }: { kind: string }) => {
       kinds.push(kind)
       return kind === 'ask-partition' ? remoteReply : counted
@@ -36,10 +35,6 @@ t.test('a leader is silent or deposed: the count is unknown, so that an alert do
   t.same((await read({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, pending: 0 })).count, NaN)
 })
 
-t.test('an older broker may lead: only this broker is asked', async t => {
-  t.same(await read(counted, levelFor.pendingCount - 1), { kinds: ['count-pending'], count: NaN })
-})
-
 t.test('no request is sent when the time is up', async t => {
-  t.same(await read(counted, levelFor.pendingCount, false), { kinds: [], count: NaN })
+  t.same(await read(counted, false), { kinds: [], count: NaN })
 })

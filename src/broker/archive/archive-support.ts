@@ -152,10 +152,7 @@ export class ArchiveSupport {
     const needsMarkers = ['upload', 'existence', 'check', 'note'].includes(job) || metadata()?.hasSeenTiering
     const brokers = metadata()?.cluster.brokers.map(({ member, name, storeTag }) => ({ member, name, storeTag })) ?? []
     if (needsMarkers && brokers.length === 0) return unavailable("the cluster's brokers are not known yet")
-    const featureLevel = metadata()?.cluster.featureLevel ?? 0
-    const sharers = needsMarkers
-      ? { self: membership.member, brokers, ...history(), featureLevel }
-      : undefined
+    const sharers = needsMarkers ? { self: membership.member, brokers, ...history() } : undefined
     const outcome = await this.#helper.run({ job, request, sharers })
       .catch((error: Error) => unavailable(`the archive's thread has failed: ${error.message}`))
     // Without the markers, a lost object cannot be told from a missing mount.

@@ -17,7 +17,7 @@ export class StoreProbe {
   readonly #announce: () => Promise<ArchiveFailure | undefined>
   #dueAt = -Infinity
   #failures = 0
-  /** The feature level and the live brokers at the last probe. A change may demand further markers at once. */
+  /** The live brokers at the last probe. A change may demand further markers at once. */
   #cluster: string | undefined
   /** When the first and the last of the latest probes with the same result began. */
   #run: { readonly works: boolean, readonly firstAt: number, readonly lastAt: number } | undefined
@@ -35,7 +35,7 @@ export class StoreProbe {
   /** Call it once a second, from the first tiered topic on. */
   async tick (metadata: MetadataCache, hasStore: boolean): Promise<void> {
     const now = this.#clock.monotonicMs()
-    const cluster = [metadata.cluster.featureLevel, ...metadata.live.map(one => `${one.member} ${one.storeTag}`)].join()
+    const cluster = metadata.live.map(one => `${one.member} ${one.storeTag}`).join()
     const hasChanged = cluster !== this.#cluster
     if (this.#dueAt === Infinity || (now < this.#dueAt && !hasChanged)) return
     this.#cluster = cluster

@@ -25,7 +25,6 @@ const repairObstacles = {
   'whole-log': 'the whole log must be copied, which needs an intact leader and a majority without this replica; ' +
     'if no broker is down, see docs/operations/damaged-data.md#replace-one-replica',
   busy: 'it is not committed yet, or compaction, a backup or a delayed message still needs it; the broker tries again',
-  'old-cluster': 'not all brokers are upgraded; finish the upgrade, or replace this replica',
   full: 'the disk has no room for a copy of it; free space, or enlarge the disk',
   failed: 'a disk operation has failed; check the disk'
 }

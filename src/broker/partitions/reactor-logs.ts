@@ -44,7 +44,6 @@ export interface ReactorLogsOptions {
   /** Journal files that let several logs share one fsync. Undefined for an in-memory broker, where syncing is free. */
   readonly journals: ThreadJournals | undefined
   readonly spares?: SpareFiles | undefined
-  readonly savesSpans?: () => boolean
   readonly scans: Scans
   readonly cleaner: Cleaner
   readonly metrics: ThreadCounters
@@ -103,7 +102,6 @@ export class ReactorLogs {
       // Even older broker versions must read the metadata log, to learn the cluster's feature level. They cannot replay
       // the shared write-ahead journal, so this log does not use it.
       journals: topicId === metadataTopicId ? undefined : journals,
-      savesSpans: this.#options.savesSpans,
       scan: scans.scan,
       cleaner,
       onRound: roundLogger(logger, name),

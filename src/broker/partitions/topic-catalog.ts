@@ -17,8 +17,8 @@ export function topicCatalog (current: () => Gateway | undefined): TopicCatalog 
       const image = current()?.metadata.byId(topicId)?.partitions[partition]
       return `${image?.leader}/${image?.thread}`
     },
-    // A lower retention takes effect once the last broker has restarted with it, or has been removed. Below feature
-    // level 15 no registration has one, so every other broker counts with the default.
+    // A lower retention takes effect once the last broker has restarted with it, or has been removed. An old
+    // registration has none, so its broker counts with the default.
     offsetsRetentionMs: () => {
       const metadata = current()?.metadata
       if (metadata?.ready !== true) return Infinity

@@ -4,7 +4,6 @@ import type { Clock } from '../../base/clock.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { addressTo, leaderOf } from '../../net/gateway/partition-leaders.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
 import type { AskLog } from '../monitor/lag-ages.ts'
 
 const silenceMsMax = 500
@@ -19,8 +18,7 @@ export function askingLeaders (gateway: Gateway, clock: Clock): AskLog {
     hasTime: () => clock.monotonicMs() < (deadlineMs ??= clock.monotonicMs() + askingMsMax),
     async firstMessage (topic, index, firstFrom) {
       const leader = leaderOf(metadata, metadata.byName(topic), index)
-      const isRemote = typeof leader === 'object'
-      if (leader === undefined || (isRemote && metadata.cluster.featureLevel < levelFor.messageAges)) return undefined
+      if (leader === undefined) return undefined
       const query = { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1, firstFrom } as const
       const { target, request } = addressTo(leader, gateway.links, query, silenceMsMax)
       const reply = await gateway.callAsync(target, request, silenceMsMax) as Partial<ListedOffset>

@@ -1,7 +1,6 @@
 /** Asks the leaders of retry topics how many messages wait there for the groups that this broker coordinates. */
 import type { TopicImage } from '../../actors/controller/messages.ts'
 import type { PendingCounted } from '../../actors/partition/messages.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
 import { retrySourceKey, isDerivedName, parseRetrySource, retrySuffix } from '../../protocol/domain/dead-letters.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
@@ -44,8 +43,7 @@ function retryingGroupOf ({ name, config }: TopicImage): string | undefined {
 
 async function askLeader (gateway: Gateway, topic: TopicImage, index: number): Promise<number> {
   const leader = leaderOf(gateway.metadata, topic, index)
-  const isRemote = typeof leader === 'object'
-  if (leader === undefined || (isRemote && gateway.metadata.cluster.featureLevel < levelFor.pendingCount)) return NaN
+  if (leader === undefined) return NaN
   const { target, request } = addressTo(leader, gateway.links, { kind: 'count-pending' }, silenceMsMax)
   const { errorCode, pending } = await gateway.callAsync(target, request, silenceMsMax) as Partial<PendingCounted>
   return errorCode === ErrorCode.NONE ? pending! : NaN

@@ -9,7 +9,6 @@ import type { MemberId, TopicId } from '../../base/ids.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
 import { holdsDeadLetters } from '../../protocol/domain/dead-letters.ts'
 import { isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
 import { type ThreadCounters, countersByThread, metrics } from '../../runtime/metrics/metrics.ts'
 import { residentBytes } from '../../runtime/metrics/resident-memory.ts'
 import { addTopicMetrics } from '../../runtime/metrics/topic-metrics.ts'
@@ -234,7 +233,7 @@ export class Sampler {
     const leader = jobsLeaderOf(gateway)
     if (leader === undefined) return gateway.metadata.byName(jobsTopic.name) === undefined ? none : undefined
     if (typeof leader === 'number') return await askTubes(gateway, leader, query, waitMsMax)
-    if (alerted.length === 0 || gateway.metadata.cluster.featureLevel < levelFor.tubeSurvey) return none
+    if (alerted.length === 0) return none
     const { alertsJobWaitMs: waitMs } = this.#dependencies.init.config
     const survey = { watched: alerted, alertingMax: 1, waitMs }
     const listed = await askTubes(gateway, leader, { limit: 0, survey }, waitMsMax)

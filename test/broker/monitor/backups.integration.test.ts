@@ -6,10 +6,8 @@ import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { brokerConfig } from '../../../src/config/config.ts'
 import type { MonitorConfig } from '../../../src/config/monitor-settings.ts'
-import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { Evaluator } from '../../../src/broker/monitor/evaluator.ts'
 import { Sample } from '../../../src/broker/monitor/sample.ts'
-import { handleNoteBackup } from '../../../src/net/kafka/requests/admin/monitor.ts'
 import { metricsText, openBroker, temporaryFolder } from '../kit.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { Receiver } from './receiver.ts'
@@ -32,14 +30,6 @@ t.test('late and repeated notes change nothing, and a wrong clock does not hide 
   const loaded = new MetadataState([])
   loaded.load(state.clone().tables())
   t.same(loaded.lastBackup, { id: 'e', createdMs: 50, bytes: 1 })
-})
-
-t.test('a note is refused during an upgrade', async t => {
-  const responses: unknown[] = []
-  const exchange = { respond: (response: unknown) => responses.push(response) }
-  const context = { metadata: { cluster: { featureLevel: 13 } } }
-  handleNoteBackup(exchange as never, { id: 'a', createdMs: 1, bytes: 1, place: null }, context as never)
-  t.match(responses, [{ errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: /level 14.*upgrade all brokers/ }])
 })
 
 t.test('by default, only a cluster that has had a backup alerts', async t => {
