@@ -78,15 +78,6 @@ const messageFile = /^src\/(actors\/[a-z/-]+\/messages|replication\/replica\/lin
 /** What Raft groups say to each other, and how that looks in a frame: the links between brokers carry it. */
 const raftMessageFile = /^src\/replication\/raft\/(messages|wire)\.ts$/
 
-/**
- * The metrics page reads the offsets of older brokers' partitions as a client does. No other file of src/net uses the
- * client.
- */
-const remoteOffsets = {
-  path: 'src/net/gateway/partition-ranges.ts',
-  imports: ['src/client/cluster/connection.ts', 'src/client/errors/connection-error.ts']
-}
-
 /** `client.jobs()` is the only place where the client knows the job library. */
 const clientJobs = { path: 'src/client/ringmq.ts', imports: ['src/jobs/client-queue.ts', 'src/jobs/job-queue.ts'] }
 
@@ -392,8 +383,7 @@ t.test('every import follows the table', async t => {
         (layer === 'ui' && pageMayImport(found, isType)) ||
         (layer === 'discovery' && messageFile.test(found)) ||
         isAt(found, mayAlsoImport[layer] ?? []) ||
-        (path === clientJobs.path && clientJobs.imports.includes(found)) ||
-        (path === remoteOffsets.path && remoteOffsets.imports.includes(found))
+        (path === clientJobs.path && clientJobs.imports.includes(found))
       if (!allowed) {
         t.fail(
           `${path}:${line} imports ${found}; the layer ${layer} may import ${mayImport[layer]?.join(', ') || 'nothing'}`

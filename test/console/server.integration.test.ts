@@ -4,7 +4,6 @@ import net from 'node:net'
 import { text } from 'node:stream/consumers'
 import { setImmediate } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { levelFor } from '../../src/protocol/domain/versions.ts'
 import { ConsoleServer } from '../../src/console/server.ts'
 import { ConsoleGate } from '../../src/net/http/console/console-gate.ts'
 import { consoleLimits, ConsoleProcess } from '../../src/net/http/console/console-process.ts'
@@ -30,8 +29,8 @@ const closing = 'connection: close\r\n'
 const statusesOf = (responses: string): number[] =>
   Array.from(responses.matchAll(/HTTP\/1\.1 (\d{3}) /g), ([, status]) => Number(status))
 
-async function openGate (t: Test, socket: LocalSocket, featureLevel = levelFor.console) {
-  const metadata = { cluster: { featureLevel, brokers: [] } as never }
+async function openGate (t: Test, socket: LocalSocket, ready = true) {
+  const metadata = { ready, cluster: { brokers: [] } as never }
   const hosts = ['console.example.com:8443']
   const gate = new ConsoleGate({ socket, dialAt: newLocalSocket(), broker, hosts, metadata, logins: undefined })
   t.teardown(() => gate.close())
@@ -40,13 +39,13 @@ async function openGate (t: Test, socket: LocalSocket, featureLevel = levelFor.c
 }
 
 /** Runs the console's server in this process. */
-async function openServer (t: Test, featureLevel?: number) {
+async function openServer (t: Test, ready?: boolean) {
   const socket = newLocalSocket()
   const inner = new ConsoleServer(echoApps, socket.key)
   const listener = await listenLocally(socket, accepted => inner.accept(accepted.resume()))
   t.teardown(() => listener.close())
   seen.length = 0
-  return { socket, ...await openGate(t, socket, featureLevel) }
+  return { socket, ...await openGate(t, socket, ready) }
 }
 
 async function readUntil (client: net.Socket, pattern: RegExp): Promise<string> {
@@ -165,10 +164,10 @@ t.test('a foreign origin or host reaches no route', async t => {
   t.equal((await send(address, '/health', { headers: { host: 'evil.example', origin: 'null' } })).status, 200)
 })
 
-t.test('below its feature level the console says what it waits for', async t => {
-  const { address } = await openServer(t, levelFor.console - 1)
+t.test('the console waits for the metadata', async t => {
+  const { address } = await openServer(t, false)
   for (const path of ['/ui', '/api/echo']) {
-    t.match(await send(address, path), { status: 503, json: { detail: /needs feature level 12.* is at 11/ } })
+    t.match(await send(address, path), { status: 503, json: { detail: 'this broker is starting' } })
   }
 })
 

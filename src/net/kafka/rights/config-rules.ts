@@ -6,8 +6,8 @@ import { isRate } from '../../../config/replication-rates.ts'
 import { rootLogger } from '../requests/admin/broker-loggers.ts'
 import { configOperations, configResource } from '../requests/admin/config-resources.ts'
 import { audited, type Change } from './changes.ts'
-import { maySetSource, type Setting, withRetryOwner } from './retry-source-rules.ts'
-import { both, cluster, depending, group, named, type Need, needs, shows, topic } from './needs.ts'
+import { type Setting, withRetryOwner } from './retry-source-rules.ts'
+import { cluster, depending, group, named, type Need, needs, shows, topic } from './needs.ts'
 import { amended, chain, each, type Request, type Response, type Rule, type Rules, whole } from './rule.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
@@ -36,11 +36,7 @@ function configures (operation: Operation): Need<Configured> {
 
 const isTopic = ({ resourceType }: Configured): boolean => resourceType === configResource.topic
 
-const alters = both<Configured, Altered>(
-  configures(AlterConfigs),
-  (exchange, one, context) =>
-    isTopic(one) ? maySetSource(exchange, { ...one, name: one.resourceName }, context) : undefined
-)
+const alters = configures(AlterConfigs)
 
 function recordsRetryOwners<Name extends 'alterConfigs' | 'incrementalAlterConfigs'> (): Rule<Name> {
   return next => (exchange, request, context) => {

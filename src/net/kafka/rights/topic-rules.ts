@@ -8,7 +8,7 @@ import { listedTopics, namesToCreate } from '../requests/admin/metadata.ts'
 import type { Exchange } from '../session.ts'
 import { allowedOperations, withClusterOperations } from './authorized-operations.ts'
 import { audited, changeOf, nameOrId, topicEntries } from './changes.ts'
-import { maySetSource, withRetryOwner } from './retry-source-rules.ts'
+import { withRetryOwner } from './retry-source-rules.ts'
 import {
   both,
   cluster,
@@ -125,7 +125,7 @@ export const topicRules: Rules<TopicApi> = {
     }))
   ),
   createTopics: chain(
-    each('topics', 'topics', both(creates, maySetSource), ({ name }, denial) => ({ name, ...denial, configs: [] })),
+    each('topics', 'topics', creates, ({ name }, denial) => ({ name, ...denial, configs: [] })),
     amended(({ topics }, exchange, context) => ({
       topics: topics.map(entry =>
         entry.errorCode !== ErrorCode.NONE || showsConfigs(exchange, entry, context)

@@ -4,7 +4,6 @@ import t, { type Test } from 'tap'
 import { Operation } from '../../../../src/protocol/domain/acl.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { apiIndex, metrics } from '../../../../src/runtime/metrics/metrics.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { nodeSockets } from '../../../../src/net/node-sockets.ts'
 import { ffiProblem } from '../../../../src/runtime/linux/ffi.ts'
 import { nameSocket } from '../../../../src/runtime/linux/socket-copy.ts'
@@ -85,9 +84,6 @@ test('a busy connection moves by itself, and keeps its identity', async t => {
 
 test('a share session moves with its connection', async t => {
   const [pair, client] = await open(t)
-  for (const { kafka: { metadata } } of [pair.source, pair.target]) {
-    metadata.replace([...metadata.topics()], { ...metadata.cluster, featureLevel: levelFor.groupProtocols })
-  }
   const request = { groupId: 'workers', memberId: 'first', maxWaitMs: 0, maxRecords: 1 }
   const topics = [{ topicId, partitions: [{ index: 99 }] }]
   const before = await client.call(apis.shareFetch, 2, { ...request, shareSessionEpoch: 0, topics })

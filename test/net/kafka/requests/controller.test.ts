@@ -162,7 +162,11 @@ t.test('DeleteTopics takes either a name or an id', async t => {
 t.test('AlterConfigs and IncrementalAlterConfigs', async t => {
   const { client, requested } = await open(t, {
     kind: 'configs-altered',
-    results: [{ name: 'a', ...fine }, { name: 'b', errorCode: ErrorCode.INVALID_CONFIG, errorMessage: 'no' }]
+    results: [
+      { name: 'a', ...fine },
+      { name: 'b', errorCode: ErrorCode.INVALID_CONFIG, errorMessage: 'no' },
+      { name: '1', ...fine }
+    ]
   })
   const whole = await client.call(alterConfigs, 2, {
     resources: [
@@ -183,6 +187,7 @@ t.test('AlterConfigs and IncrementalAlterConfigs', async t => {
       { topic: 'a', replace: true, changes: [{ name: 'k', operation: 'set', value: 'v' }] },
       { topic: 'b', replace: true, changes: [] }
     ],
+    brokers: [{ broker: '1', replace: true, changes: [] }],
     validateOnly: true
   }])
   t.strictSame(
@@ -268,7 +273,8 @@ t.test('AlterConfigs and IncrementalAlterConfigs', async t => {
     ],
     'there is nothing to set on others, and nothing to take back'
   )
-  t.strictSame(requested, [])
+  const brokers = [{ broker: '', replace: false, changes: [{ name: 'k', operation: 'delete', value: 'v' }] }]
+  t.strictSame(requested, [{ kind: 'alter-configs', topics: [], brokers, validateOnly: false }])
 })
 
 t.test('AlterPartitionReassignments', async t => {

@@ -6,7 +6,6 @@ import { deleteGroups } from '../../../../src/protocol/apis/delete-groups.ts'
 import { describeGroups } from '../../../../src/protocol/apis/describe-groups.ts'
 import { findCoordinator } from '../../../../src/protocol/apis/find-coordinator.ts'
 import { heartbeat } from '../../../../src/protocol/apis/heartbeat.ts'
-import { initProducerId } from '../../../../src/protocol/apis/init-producer-id.ts'
 import { joinGroup } from '../../../../src/protocol/apis/join-group.ts'
 import { leaveGroup } from '../../../../src/protocol/apis/leave-group.ts'
 import { listGroups } from '../../../../src/protocol/apis/list-groups.ts'
@@ -75,22 +74,6 @@ t.test('the live broker with the lowest number is the one for all groups', async
   t.match(await client.call(findCoordinator, 2, { key: 'a', keyType: 7 }), {
     errorCode: ErrorCode.INVALID_REQUEST,
     nodeId: -1
-  })
-})
-
-t.test('a transactional producer is told at once that there are no transactions', async t => {
-  const { client } = await open(t)
-  const said = { errorMessage: 'this broker has no transactions', nodeId: -1 }
-  t.match(await client.call(findCoordinator, 2, { key: 'a', keyType: 1 }), {
-    errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-    ...said
-  })
-  t.match(await client.call(findCoordinator, 4, { coordinatorKeys: ['a'], keyType: 1 }), {
-    coordinators: [{ errorCode: ErrorCode.INVALID_REQUEST, ...said }]
-  })
-  t.match(await client.call(initProducerId, 4, { transactionalId: 'a', transactionTimeoutMs: 1 }), {
-    errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-    producerId: -1
   })
 })
 

@@ -21,10 +21,9 @@ import {
   topic,
   topicId
 } from '../../network-kit.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 
 const records = Uint8Array.of(1, 2, 3)
-const cluster = clusterImage([brokerImage(ownNode)], { featureLevel: levelFor.pending })
+const cluster = clusterImage([brokerImage(ownNode)])
 
 t.test('a batch with delays is an append that says so; one without is not', async t => {
   const requested: unknown[] = []
@@ -112,29 +111,6 @@ t.test('what is wrong with a delayed message is told in words, by Produce too', 
       topics: [{ name: topic, partitions: [{ index: 0, records }] }]
     }),
     { topics: [{ partitions: [{ ...expected, recordErrors: [{ batchIndex: 4, message: errorMessage }] }] }] }
-  )
-})
-
-t.test('a cluster that is being upgraded takes no delayed messages yet, and says what is left to do', async t => {
-  const kit = await NetworkKit.open(t, {
-    cluster: { ...cluster, featureLevel: levelFor.pending - 1 },
-    react: () => t.fail('no partition is asked')
-  })
-  const client = await kit.connect(t)
-  t.match(
-    await client.call(delayedProduce, 0, {
-      timeoutMs: 1000,
-      topics: [{ name: topic, partitions: [{ index: 0, records }] }]
-    }),
-    {
-      topics: [{
-        partitions: [{
-          errorCode: ErrorCode.UNSUPPORTED_VERSION,
-          errorMessage: /ringmq cluster upgrade$/,
-          baseOffset: -1
-        }]
-      }]
-    }
   )
 })
 

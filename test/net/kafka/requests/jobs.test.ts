@@ -1,17 +1,8 @@
 /** The handlers of the job APIs reject some requests before they ask the leader. */
 import t from 'tap'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
-import { handleJobChildren, handleJobWait } from '../../../../src/net/kafka/requests/jobs/job-statuses.ts'
-import {
-  handleJobCancel,
-  handleJobFind,
-  handleJobFinish,
-  handleJobLimits,
-  handleJobPut,
-  handleJobTubes
-} from '../../../../src/net/kafka/requests/jobs/jobs.ts'
-import { handleScheduleList, handleScheduleSet } from '../../../../src/net/kafka/requests/pending/schedules.ts'
+import { handleJobWait } from '../../../../src/net/kafka/requests/jobs/job-statuses.ts'
+import { handleJobFinish, handleJobPut } from '../../../../src/net/kafka/requests/jobs/jobs.ts'
 import type { Message } from '../../../../src/base/effect.ts'
 import type { AnyApi } from '../../../../src/protocol/api.ts'
 import { jobFind, jobFinish, jobPut } from '../../../../src/protocol/apis/jobs.ts'
@@ -20,10 +11,10 @@ import { NetworkKit } from '../../network-kit.ts'
 type Handler = (exchange: never, request: never, context: never) => boolean
 
 /** The gateway has no methods, so a request that is passed on throws. */
-function responseTo (handler: Handler, request: object, featureLevel = levelFor.jobControl): unknown {
+function responseTo (handler: Handler, request: object): unknown {
   let response: unknown
   const exchange = { version: 1, session: {}, respond: (given: unknown) => (response = given) }
-  const context = { gateway: {}, metadata: { cluster: { featureLevel } } }
+  const context = { gateway: {} }
   handler(exchange as never, { retry: null, ...request } as never, context as never)
   return response
 }
@@ -46,36 +37,6 @@ const job = {
 }
 const finished = { id: 1, token: 1, to: 'deleted', delayMs: 0, priority: -1, error: '', value: null, retry: null }
 const wait = { token: 1, isNew: true, removedIds: [], ids: [1], maxWaitMs: 0 }
-
-t.test('below the feature level, the error names it', async t => {
-  const requests = [
-    [handleJobPut, { jobs: [{ ...job, key: 'anna' }] }],
-    [handleJobFinish, { jobs: [{ ...finished, value: body }] }],
-    [handleJobWait, wait],
-    [handleJobChildren, { parents: [1], after: 0, limit: 1 }],
-    [handleJobLimits, { tube: 'a', only: [], concurrency: 1 }],
-    [handleScheduleSet, { topic: 'a', headers: [] }],
-    [handleScheduleList, { topic: '' }]
-  ] as const
-  for (const [handler, request] of requests) {
-    const expected = { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: /level 13, and the cluster is at 12/ }
-    t.match(responseTo(handler, request, levelFor.schedules - 1), expected, handler.name)
-  }
-})
-
-t.test('the control of jobs needs the next level', async t => {
-  const requests = [
-    [handleJobPut, { jobs: [{ ...job, debounceId: 'd' }] }],
-    [handleJobPut, { jobs: [{ ...job, keepFailedMs: 1 }] }],
-    [handleJobCancel, { id: 1 }],
-    [handleJobFind, { id: 0, tube: 'a', state: 'ready', ownId: 'key' }],
-    [handleJobTubes, { tube: 'a', kick: 0, pauseMs: 1, isEndless: true }],
-    [handleJobLimits, { tube: 'a', only: [], rate: 1, perMs: 60_001 }]
-  ] as const
-  for (const [handler, request] of requests) {
-    t.match(responseTo(handler, request, levelFor.schedules), { errorMessage: /level 14, and the cluster is at 13/ })
-  }
-})
 
 t.test('a request beyond the bounds gets an error that names the cause', async t => {
   const { INVALID_REQUEST, MESSAGE_TOO_LARGE } = ErrorCode

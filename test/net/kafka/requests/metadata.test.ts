@@ -1,6 +1,5 @@
 /** The brokers, leaders and replicas that clients get from the controller's metadata image. */
 import t from 'tap'
-import type { RawClient } from '../../../support/raw-client.ts'
 import type { Message } from '../../../../src/base/effect.ts'
 import { silentLogger } from '../../../../src/base/logging/logger.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
@@ -195,10 +194,16 @@ t.test('ApiVersions: the level that all brokers understand, and what this one co
   })
   const client = await kit.connect(t)
   const result = await client.call(apiVersions, 4, { clientSoftwareName: 'test', clientSoftwareVersion: '1' })
-  t.strictSame(result.supportedFeatures, [{ name: 'ringmq.version', minVersion: 1, maxVersion: 3 }])
+  t.strictSame(result.supportedFeatures, [
+    { name: 'ringmq.version', minVersion: 1, maxVersion: 3 },
+    { name: 'transaction.version', minVersion: 2, maxVersion: 2 }
+  ])
   t.equal(result.requestBytesMax, 0, 'other clients get no tag that they do not know')
   t.equal(result.finalizedFeaturesEpoch, 2)
-  t.strictSame(result.finalizedFeatures, [{ name: 'ringmq.version', maxVersionLevel: 2, minVersionLevel: 2 }])
+  t.strictSame(result.finalizedFeatures, [
+    { name: 'ringmq.version', maxVersionLevel: 2, minVersionLevel: 2 },
+    { name: 'transaction.version', maxVersionLevel: 2, minVersionLevel: 2 }
+  ])
   t.equal((await client.call(apiVersions, 0, {})).errorCode, 0)
   const supported = { minVersion: featureRange.min, maxVersion: featureRange.max }
   const early = await NetworkKit.open(t, { cluster: clusterImage(brokers, { featureLevel: 0 }) })
@@ -207,26 +212,6 @@ t.test('ApiVersions: the level that all brokers understand, and what this one co
     finalizedFeaturesEpoch: -1,
     finalizedFeatures: []
   })
-})
-
-t.test("ApiVersions: clients hear of transactions under Kafka's own name, once all brokers have them", async t => {
-  const name = 'transaction.version'
-  const clientAt = async (featureLevel: number): Promise<RawClient> =>
-    await (await NetworkKit.open(t, {
-      cluster: clusterImage(brokers, { featureLevel }),
-      network: { features: { min: 1, max: 5 } }
-    })).connect(t)
-  const before = await (await clientAt(4)).call(apiVersions, 4, {
-    clientSoftwareName: 'test',
-    clientSoftwareVersion: '1'
-  })
-  t.match(before.supportedFeatures[1], { name, minVersion: 2, maxVersion: 2 })
-  t.equal(before.finalizedFeatures.length, 1)
-  const after = await (await clientAt(5)).call(apiVersions, 4, {
-    clientSoftwareName: 'test',
-    clientSoftwareVersion: '1'
-  })
-  t.match(after.finalizedFeatures[1], { name, maxVersionLevel: 2, minVersionLevel: 2 })
 })
 
 t.test('before the controller has told of any broker there is this one', async t => {

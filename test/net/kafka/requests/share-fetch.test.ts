@@ -1,7 +1,6 @@
 /** ShareFetch and ShareAcknowledge, between a client's socket and the partitions. */
 import t from 'tap'
 import { metrics } from '../../../../src/runtime/metrics/metrics.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { ThreadAddresses } from '../../../../src/net/kafka/thread-addresses.ts'
 import { shareAcknowledge } from '../../../../src/protocol/apis/share-acknowledge.ts'
@@ -168,9 +167,7 @@ t.test('both responses name the leader of a partition that is elsewhere', async 
 
 t.test("a thread's own port redirects fetches for another thread, but applies their acknowledgements", async t => {
   const threads = new ThreadAddresses(0, () => 1)
-  const cluster = clusterImage([brokerImage(1, { threadPorts: [7000, 7001] })], {
-    featureLevel: levelFor.groupProtocols
-  })
+  const cluster = clusterImage([brokerImage(1, { threadPorts: [7000, 7001] })])
   const kit = await ShareKit.open(t, { cluster, network: { threads } })
   await kit.fetch({ maxRecords: 0 })
   for (const session of kit.network.kafka.connections.sessions) session.thread = threads
@@ -208,11 +205,6 @@ t.test('invalid requests reach no partition', async t => {
   ]
   for (const fields of invalid) t.equal((await kit.fetch(fields)).errorCode, INVALID_REQUEST)
   t.same([...kit.received('share-acknowledge'), ...kit.received('share-acquire')], [])
-})
-
-t.test('share groups need their feature level', async t => {
-  const kit = await ShareKit.open(t, { cluster: clusterImage([brokerImage(1)]) })
-  t.equal((await kit.fetch()).errorCode, ErrorCode.UNSUPPORTED_VERSION)
 })
 
 t.test('partitions learn of a new session, and of its unacknowledged responses from any partition', async t => {

@@ -2,7 +2,6 @@
 import type { Test } from 'tap'
 import { emptyShareReplies, type ShareRequest } from '../../../../src/actors/partition/share/messages.ts'
 import type { ActorId } from '../../../../src/base/ids.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import type { RequestToWrite, ResponseToRead } from '../../../../src/protocol/api.ts'
 import { shareFetch } from '../../../../src/protocol/apis/share-fetch.ts'
 import type { RawClient } from '../../../support/raw-client.ts'
@@ -47,7 +46,7 @@ export class ShareKit {
     const kit = new ShareKit()
     kit.network = await NetworkKit.open(t, {
       partitions: 3,
-      cluster: clusterImage([brokerImage(1), brokerImage(2)], { featureLevel: levelFor.groupProtocols }),
+      cluster: clusterImage([brokerImage(1), brokerImage(2)]),
       react: (message, out) => kit.#react({ ...message, index: out.self - partitionId }),
       ...options
     })

@@ -37,12 +37,11 @@ const versions = [0, 1, 2, 3, 4, 5]
 /** @param codeOf  what the coordinator says of each partition */
 async function open (
   t: Test,
-  codeOf: () => number,
-  featureLevel = transactionsTopic.level
+  codeOf: () => number
 ): Promise<{ client: RawClient, requested: AnyMessage[] }> {
   const requested: AnyMessage[] = []
   const kit = await NetworkKit.open(t, {
-    cluster: clusterImage([brokerImage(ownNode)], { featureLevel }),
+    cluster: clusterImage([brokerImage(ownNode)], { featureLevel: transactionsTopic.level }),
     topics: [{
       name: groupsTopic.name,
       id: 'c'.repeat(32) as TopicId,
@@ -137,9 +136,7 @@ t.test('requests that no coordinator is asked about', async t => {
   t.equal((await codesOf(client, 5, { transactionalId: '' }))[0], ErrorCode.INVALID_REQUEST)
   t.equal((await codesOf(client, 5, { producerId: -1 }))[0], ErrorCode.INVALID_PRODUCER_ID_MAPPING)
   t.equal((await codesOf(client, 5, { producerEpoch: -1 }))[0], ErrorCode.INVALID_PRODUCER_ID_MAPPING)
-  const older = await open(t, () => NONE, transactionsTopic.level - 1)
-  t.equal((await codesOf(older.client, 4))[0], ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
-  t.strictSame([...requested, ...older.requested], [])
+  t.strictSame(requested, [])
 })
 
 t.test('a late one ends its connection', async t => {

@@ -68,19 +68,11 @@ function missingTopic (keyType: number, { coordinators, transactions }: Gateway)
 function findOne (
   keyType: number,
   key: string,
-  { version, session: { listener } }: Exchange,
+  { session: { listener } }: Exchange,
   context: RequestContext,
   problem: string
 ): Found {
   const { coordinators, transactions } = context.gateway
-  if (keyType === keyTypeTransaction && !transactions.isKnown) {
-    // Make the client fail instead of retrying. Clients on version 4 show our error message. librdkafka uses an older
-    // version, and retries for ever unless it gets an authorization error.
-    return notFound(
-      version >= 4 ? ErrorCode.INVALID_REQUEST : ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-      'this broker has no transactions'
-    )
-  }
   if (keyType !== keyTypeGroup && keyType !== keyTypeTransaction) {
     return notFound(ErrorCode.INVALID_REQUEST, `there are no coordinators of type ${keyType}`)
   }

@@ -19,7 +19,7 @@ export function handleShareFetch (exchange: Exchange, request: ShareFetchRequest
   if (!session.beginFetch()) return false
   // This refreshes `gateway.now`, which can be seconds old on an idle thread and would then cut the wait short.
   context.gateway.turnEnd()
-  const found = problemOf(request, context) ?? contradictionIn(request) ??
+  const found = problemOf(request) ?? contradictionIn(request) ??
     sessionFor(request, session, context.gateway.now)
   if ('errorCode' in found) {
     session.fetchEnded()

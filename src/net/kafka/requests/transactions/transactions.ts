@@ -89,9 +89,6 @@ function coordinatorOf (
   { gateway: { transactions } }: RequestContext
 ): { readonly target: ActorId } | { readonly errorCode: number } {
   if (transactionalId === '') return { errorCode: ErrorCode.INVALID_REQUEST }
-  // If the cluster's feature level is too old for transactions, report an authorization failure. It is the only error
-  // that makes every client give up instead of retrying.
-  if (!transactions.isKnown) return { errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED }
   const target = transactions.actorOf(transactionalId)
   return target === noActor ? { errorCode: ErrorCode.NOT_COORDINATOR } : { target }
 }

@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { txnOffsetCommit } from '../../../../protocol/apis/txn-offset-commit.ts'
 import type { Exchange } from '../../session.ts'
-import type { Handler, RequestContext } from '../../request-context.ts'
+import type { Handler } from '../../request-context.ts'
 import { askGroup, groupDeadlineMs } from '../groups/ask-groups.ts'
 import { currentMs, offsetsToCommit } from '../groups/offsets-to-commit.ts'
 import { closeIfLate } from './transactions.ts'
@@ -29,7 +29,7 @@ export const handleTxnOffsetCommit: Handler<'txnOffsetCommit'> = (exchange, requ
   const offsets = offsetsToCommit(request.topics, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, context)
   const respond = (codeOf: (part: number) => number): Response =>
     offsets.respond(part => errorFor(exchange, codeOf(part)))
-  const problem = problemOf(request, context)
+  const problem = problemOf(request)
   if (problem !== ErrorCode.NONE) {
     exchange.respond(respond(() => problem))
     return true
@@ -62,12 +62,10 @@ export const handleTxnOffsetCommit: Handler<'txnOffsetCommit'> = (exchange, requ
 }
 
 function problemOf (
-  { groupId, producerEpoch, producerId, transactionalId }: RequestOf<typeof txnOffsetCommit>,
-  { gateway: { transactions } }: RequestContext
+  { groupId, producerEpoch, producerId, transactionalId }: RequestOf<typeof txnOffsetCommit>
 ): number {
   if (groupId === '') return ErrorCode.INVALID_GROUP_ID
   if (transactionalId === '') return ErrorCode.INVALID_REQUEST
-  if (!transactions.isKnown) return ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
   return producerId < 0 || producerEpoch < 0 ? ErrorCode.INVALID_PRODUCER_ID_MAPPING : ErrorCode.NONE
 }
 
