@@ -1,6 +1,7 @@
 /** Turns any error into an exit code and one line that says what failed, where, and what to try. */
 import { BackupError, SeveralCauses } from '../storage/objects/backup-error.ts'
-import { lostMajorityAdvice } from '../protocol/domain/controller-refusals.ts'
+import { ErrorCode, type ErrorName } from '../protocol/domain/error-code.ts'
+import { majority, withMajorityAdvice } from '../protocol/domain/refusal-texts.ts'
 import { ConfigError } from '../config/config.ts'
 import { printable } from '../base/text/printable.ts'
 import { AccessError } from '../client/errors/access-error.ts'
@@ -76,9 +77,7 @@ export function describeFailure (
     return { text: error.problems.map(printable).join('\nringmq: '), code: exitCode.usage }
   }
   if (error instanceof SeveralCauses) return { text: error.message, code: exitCode[error.problem] }
-  const text = printable(describeError(error, place))
-  const needsAdvice = text.includes('a majority of the brokers') && !text.includes(lostMajorityAdvice)
-  return { text: needsAdvice ? `${text}; ${lostMajorityAdvice}` : text, code: codeOf(error) }
+  return { text: withMajorityAdvice(printable(describeError(error, place))), code: codeOf(error) }
 }
 
 /** Kafka's errors for things that do not exist. Some of them are retriable, so they are checked before `canRetry`. */
@@ -153,7 +152,7 @@ function describeConnection ({ address, code, node, advice: cause }: ConnectionE
   }
   const isSecurity = cause !== undefined && code !== 'TIMEOUT'
   if (isSecurity && profile !== undefined) return `cannot reach ${address} (${code}): ${cause}; ${profileAdvice(place)}`
-  const outage = 'that broker or a majority of the brokers may be down'
+  const outage = `that broker or ${majority} may be down`
   // The bootstrap broker responded, but an advertised address in its metadata is unreachable.
   if (node !== undefined) {
     const what = code === 'TIMEOUT' ? `no response within ${timeoutMs} ms` : code
@@ -205,8 +204,8 @@ function describeRejection (error: BrokerError, place: FailurePlace): string {
         `replicas that are down or full, which ${command('cluster status')} shows; try again in half a minute`
     case 'MESSAGE_TOO_LARGE':
     case 'RECORD_LIST_TOO_LARGE':
-      // Apache Kafka may give no reason.
-      return /^(message|record list) too large/.test(error.message)
+      // Without a reason from the broker, the error has only its default text.
+      return error.message.startsWith(new BrokerError(ErrorCode[error.code as ErrorName]).message)
         ? "a message is larger than its topic accepts; see the topic's max.message.bytes"
         : error.message
     case 'CORRUPT_MESSAGE':
@@ -219,7 +218,7 @@ function describeRejection (error: BrokerError, place: FailurePlace): string {
     case 'LEADER_NOT_AVAILABLE': {
       const causes = place.isCluster === false
         ? 'the broker may still be loading, or its files may be damaged; its log says which'
-        : 'the leader may still be loading, or have lost its data, or it or a majority of the brokers may be down; ' +
+        : `the leader may still be loading, or have lost its data, or it or ${majority} may be down; ` +
           `${command('cluster status')} shows more`
       return `the broker rejected the request: ${error.message.replace(outageHint, '')} (${error.code}); ${causes}`
     }

@@ -3,6 +3,7 @@ import { suggestion } from '../base/text/nearest.ts'
 import { BrokerError } from '../client/errors/broker-error.ts'
 import { withoutUnit } from '../config/topic-config.ts'
 import { ErrorCode } from '../protocol/domain/error-code.ts'
+import { isUnknownSetting } from '../protocol/domain/refusal-texts.ts'
 import type { ClientFlags } from './client-session.ts'
 import { usageError } from './failure.ts'
 import { printNote } from './terminal/output.ts'
@@ -54,7 +55,7 @@ export async function suggesting (
   } catch (error) {
     if (!(error instanceof BrokerError) || error.code !== 'INVALID_CONFIG') throw error
     const { message } = error
-    const unknown = /^unknown/i.test(message) ? settings.find(({ name }) => message.endsWith(name)) : undefined
+    const unknown = settings.find(({ name }) => isUnknownSetting(message, name))
     if (unknown === undefined) throw error
     throw new BrokerError(ErrorCode.INVALID_CONFIG, message + suggestion(unknown.name, knownNames))
   }

@@ -1,5 +1,5 @@
 /** Helpers for the common requests of tests at the protocol level. retries.ts says which errors they outwait. */
-import { isControllerRefusal } from '../../src/protocol/domain/controller-refusals.ts'
+import { isControllerRefusal } from '../../src/protocol/domain/refusal-texts.ts'
 import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import type { ResponseToRead } from '../../src/protocol/api.ts'
 import { createTopics } from '../../src/protocol/apis/create-topics.ts'

@@ -1,6 +1,6 @@
 /** How the HTTP API reports the refusals of a full broker. */
 import t from 'tap'
-import { memoryShortageText } from '../../src/protocol/domain/memory-shortage.ts'
+import { memoryShortageText } from '../../src/protocol/domain/refusal-texts.ts'
 import { BrokerError } from '../../src/client/errors/broker-error.ts'
 import { problemOf, problemResponse, Refusal } from '../../src/console/api/problem.ts'
 import { ErrorCode } from '../../src/protocol/domain/error-code.ts'

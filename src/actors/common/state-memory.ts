@@ -14,7 +14,7 @@
  */
 import type { MemberId } from '../../base/ids.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
-import { memoryShortageText } from '../../protocol/domain/memory-shortage.ts'
+import { memoryShortageText } from '../../protocol/domain/refusal-texts.ts'
 import { QuotaIndex, type QuotaSet } from '../../protocol/domain/prefix-quota.ts'
 import type { Configuration } from '../../replication/raft/configuration.ts'
 import type { Fullness, MemoryBudget } from '../../runtime/memory-budget.ts'

@@ -3,7 +3,7 @@
  * deadline, so a lost message only causes a retriable error. A reply is held until this broker has replayed the change
  * that it reports, so a client that creates a topic through this broker also finds the topic here.
  */
-import { controllerRefusals } from '../../protocol/domain/controller-refusals.ts'
+import { controllerRefusals } from '../../protocol/domain/refusal-texts.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { MemberId, Offset } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'

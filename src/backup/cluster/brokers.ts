@@ -4,6 +4,7 @@ import type { TopicId } from '../../base/ids.ts'
 import { noCut } from '../../protocol/domain/cut-steps.ts'
 import { ErrorCode, errorName } from '../../protocol/domain/error-code.ts'
 import { groupsTopic, transactionsTopic } from '../../protocol/domain/internal-topics.ts'
+import { majority } from '../../protocol/domain/refusal-texts.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import type { backupRead } from '../../protocol/apis/backup-read.ts'
 import { backupStep } from '../../protocol/apis/backup-step.ts'
@@ -61,7 +62,7 @@ export class Unavailable extends BackupError {
 
 const reasons: Readonly<Record<number, string>> = {
   [ErrorCode.NOT_LEADER_OR_FOLLOWER]: 'is not the leader',
-  [ErrorCode.NOT_CONTROLLER]: 'cannot reach the active controller; a majority of the brokers may be down',
+  [ErrorCode.NOT_CONTROLLER]: `cannot reach the active controller; ${majority} may be down`,
   [ErrorCode.RESOURCE_NOT_FOUND]: 'no longer holds the data; it may have restarted, or its disk may be nearly full',
   [ErrorCode.INVALID_TXN_STATE]: 'had to resume transactions before the cut was complete',
   [ErrorCode.CONCURRENT_TRANSACTIONS]: 'has just paused transactions for another cut',

@@ -3,7 +3,7 @@ import { backOffMs } from '../../base/back-off.ts'
 import { decode } from '../../base/encoding/msgpack.ts'
 import { type Noted, notesOf } from '../../protocol/domain/backup-note.ts'
 import { backupRead } from '../../protocol/apis/backup-read.ts'
-import { lostMajorityAdvice } from '../../protocol/domain/controller-refusals.ts'
+import { lostMajorityAdvice } from '../../protocol/domain/refusal-texts.ts'
 import { BackupError } from '../../storage/objects/backup-error.ts'
 import type { ClusterIo, ClusterSource, Cut, DescribedCluster, SourcePartition } from '../source.ts'
 import {

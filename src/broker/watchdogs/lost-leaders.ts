@@ -1,6 +1,6 @@
 /** Logs partitions that lose their leader. The lines are aggregated, because thousands can lose it at once. */
 import type { Logger } from '../../base/logging/logger.ts'
-import { lostMajorityAdvice } from '../../protocol/domain/controller-refusals.ts'
+import { lostMajorityAdvice } from '../../protocol/domain/refusal-texts.ts'
 
 const namesMax = 10
 

@@ -10,6 +10,7 @@ import { RingMQError } from '../../client/errors/error.ts'
 import { tieringSetting } from '../../config/tiering.ts'
 import type { CheckStep } from '../../protocol/domain/archive.ts'
 import { brokerIdOf, leadingBroker } from '../../protocol/domain/thread-node.ts'
+import { majority } from '../../protocol/domain/refusal-texts.ts'
 import { describeLogDirs } from '../../protocol/apis/describe-log-dirs.ts'
 import { placeOf, type Session } from '../client-session.ts'
 import { CliError, describeFailure, exitCode, notFoundError } from '../failure.ts'
@@ -113,5 +114,5 @@ async function checkBroker ({ cluster, config }: Session, broker: number, all: r
     await realDelay(pauseMs)
     stalledMs += pauseMs
   }
-  throw new CliError('its check makes no progress; it needs the store and a majority of the brokers', exitCode.timedOut)
+  throw new CliError(`its check makes no progress; it needs the store and ${majority}`, exitCode.timedOut)
 }

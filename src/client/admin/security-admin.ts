@@ -1,5 +1,5 @@
 /** Manages users, ACLs and quotas. It uses Kafka's standard requests, so it also works with Kafka brokers. */
-import { isControllerRefusal } from '../../protocol/domain/controller-refusals.ts'
+import { isControllerRefusal } from '../../protocol/domain/refusal-texts.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { alterClientQuotas } from '../../protocol/apis/alter-client-quotas.ts'

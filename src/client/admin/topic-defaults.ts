@@ -5,6 +5,7 @@ import { allBrokers } from '../../config/replication-rates.ts'
 import { topicSetting, withoutUnit } from '../../config/topic-config.ts'
 import { retrySourceKey } from '../../protocol/domain/dead-letters.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { unknownBrokerSettingIn } from '../../protocol/domain/refusal-texts.ts'
 import { describeConfigs } from '../../protocol/apis/describe-configs.ts'
 import { incrementalAlterConfigs } from '../../protocol/apis/incremental-alter-configs.ts'
 import { Admission } from '../admission.ts'
@@ -114,6 +115,6 @@ const similar = (name: string): string => suggestion(name, Array.from(settingsBy
 
 /** Corrects a typing error. */
 function explained (message: string): string {
-  const name = /^(\S+) cannot change while/.exec(message)?.[1] ?? ''
-  return message.endsWith('no such setting') ? `there is no default ${name}${similar(name)}` : message
+  const name = unknownBrokerSettingIn(message)
+  return name === undefined ? message : `there is no default ${name}${similar(name)}`
 }

@@ -1,5 +1,5 @@
 /** Repeats a request for the active controller while the brokers elect a new one. */
-import { isControllerRefusal } from '../../protocol/domain/controller-refusals.ts'
+import { isControllerRefusal } from '../../protocol/domain/refusal-texts.ts'
 import { retrying } from '../deadlines.ts'
 import { BrokerError, lacksController } from '../errors/broker-error.ts'
 import { ConnectionError } from '../errors/connection-error.ts'

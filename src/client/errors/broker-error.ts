@@ -1,12 +1,11 @@
-import { isMemoryShortage } from '../../protocol/domain/memory-shortage.ts'
-import { isQuotaRefusal } from '../../protocol/domain/prefix-quota.ts'
+import { isMemoryShortage, isQuotaRefusal, majority } from '../../protocol/domain/refusal-texts.ts'
 import { clusterResource, tubeResource } from '../../protocol/domain/acl.ts'
 import { ErrorCode, type ErrorName, errorName, isRetriable } from '../../protocol/domain/error-code.ts'
 import { RingMQError, shown } from './error.ts'
 
 /** The error codes that a client keeps getting while a majority of the brokers is down. */
 const outages = new Set(['NOT_LEADER_OR_FOLLOWER', 'LEADER_NOT_AVAILABLE', 'COORDINATOR_NOT_AVAILABLE'])
-export const outageHint = '; the leader or a majority of the brokers may be down'
+export const outageHint = `; the leader or ${majority} may be down`
 
 /** An error that a broker returned. Its code is Kafka's name for the error, or the number if the name is unknown. */
 export class BrokerError extends RingMQError {
@@ -126,9 +125,7 @@ export function topicError (
   operation?: string,
   user?: string
 ): BrokerError {
-  // Setting `ringmq.retry.of` needs permissions on other resources. Keep the broker's message, which names them.
-  const isAboutRetrySource = detail?.includes('ringmq.retry.of') === true
-  if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED && operation !== undefined && !isAboutRetrySource) {
+  if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED && operation !== undefined) {
     return brokerError(errorCode, detail, { topic: [operation, topic], user })
   }
   const { message } = new BrokerError(errorCode, detail)

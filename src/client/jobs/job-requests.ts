@@ -1,6 +1,6 @@
 /** Sends requests to the leader of the job queue, and retries them after a leader change or a lost response. */
-import { tubeResource } from '../../protocol/domain/acl.ts'
 import { ErrorCode, errorName } from '../../protocol/domain/error-code.ts'
+import { deniedTubeIn } from '../../protocol/domain/refusal-texts.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -21,8 +21,6 @@ const rejectionCodes: ReadonlySet<string> = new Set([
 ].map(errorName))
 export const unknownOutcome =
   'the job queue changed its leader or did not commit in time; the request may have taken effect'
-/** Extracts the denied tube from the end of the broker's error message, because a request can name several tubes. */
-const deniedTube = new RegExp(`${tubeResource('')}(.*)$`, 's')
 
 /** Whether the error shows that this attempt had no effect, and that another may succeed. */
 export const isRejection = (error: unknown): boolean => error instanceof RingMQError && rejectionCodes.has(error.code)
@@ -97,7 +95,7 @@ export class JobRequests {
     const { errorCode, errorMessage } = response as ResponseToRead<A> & ResponseError
     if (errorCode !== ErrorCode.NONE) {
       const isUnknown = !canRepeat && errorCode === ErrorCode.REQUEST_TIMED_OUT
-      const tube = deniedTube.exec(errorMessage ?? '')?.[1]
+      const tube = deniedTubeIn(errorMessage)
       check(
         errorCode,
         errorMessage ?? (isUnknown ? unknownOutcome : null),

@@ -7,6 +7,7 @@
  * would read the old and the new partition side by side. If any step fails, all slots keep their partitions.
  */
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { lacksRight } from '../../protocol/domain/refusal-texts.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { orderedRelease, ReleaseStep } from '../../protocol/apis/ordered-release.ts'
 import { GroupAdmin } from '../admin/group-admin.ts'
@@ -175,7 +176,7 @@ class SlotRelease {
     const { name, id } = this.#topic
     const request = { topicId: id.replaceAll('-', ''), ...step }
     const response = await requestExtension(connection, orderedRelease, request, feature)
-    const right = response.errorMessage?.includes('allow Read') === true ? 'Read' : 'Alter'
+    const right = lacksRight(response.errorMessage, 'Read') ? 'Read' : 'Alter'
     checkTopic(name, response.errorCode, response.errorMessage, right, this.#router.cluster.username)
     return response
   }

@@ -2,6 +2,7 @@
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { type FieldName, fieldsFrom, type JobFields, presentFields } from '../../protocol/domain/job-fields.ts'
 import type { Timing } from '../../protocol/domain/schedules/timing.ts'
+import { deniesOtherTube } from '../../protocol/domain/refusal-texts.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { scheduleControl } from '../../protocol/apis/schedule-control.ts'
 import { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'
@@ -126,8 +127,7 @@ export class JobSchedules {
       if (errorCode === ErrorCode.INVALID_REQUEST && api !== scheduleSet) {
         throw new RingMQError('INVALID_ARGUMENT', errorMessage!)
       }
-      // An error that mentions a schedule means that access to a different tube was denied, so omit this tube's name.
-      const isOwnTube = fields.tube !== '' && errorMessage?.includes('schedule') !== true
+      const isOwnTube = fields.tube !== '' && !deniesOtherTube(errorMessage)
       check(errorCode, errorMessage, isOwnTube ? { tube: [right, fields.tube], user } : {})
       return response
     }, {})

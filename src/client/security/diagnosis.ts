@@ -3,6 +3,7 @@ import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { isError } from '../../base/host/realms.ts'
 import type { Security } from './security-options.ts'
+import { majority } from '../../protocol/domain/refusal-texts.ts'
 
 /** How far a connection got before it broke. */
 export type Step = 'connecting' | 'logging-in' | 'first-request'
@@ -48,7 +49,7 @@ export function tlsProblem (socket: Socket, code: string, cause: unknown): Diagn
   return undefined
 }
 
-const adminOnly = 'admits only admin because it has not reached a majority of the brokers since its start'
+const adminOnly = `admits only admin because it has not reached ${majority} since its start`
 const hangUps: ReadonlySet<string> = new Set(['ENDED', 'ECONNRESET', 'EPIPE'])
 
 /**

@@ -1,5 +1,5 @@
 /** Turns errors into HTTP error responses in the "problem details" format of RFC 9457. */
-import { isMemoryShortage } from '../../protocol/domain/memory-shortage.ts'
+import { isMemoryShortage } from '../../protocol/domain/refusal-texts.ts'
 import { BrokerError, isDenial, isMemoryRefusal, type MissingRight } from '../../client/errors/broker-error.ts'
 import { ConnectionError } from '../../client/errors/connection-error.ts'
 import { RingMQError } from '../../client/errors/error.ts'

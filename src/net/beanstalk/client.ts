@@ -19,8 +19,7 @@ import type { Line } from './line.ts'
 import { Reservations } from './reservations.ts'
 import type { ClientHost } from './client-host.ts'
 import { dependsOnReferences } from './tube-references.ts'
-import { isMemoryShortage } from '../../protocol/domain/memory-shortage.ts'
-import { isQuotaRefusal } from '../../protocol/domain/prefix-quota.ts'
+import { isMemoryShortage, isQuotaRefusal } from '../../protocol/domain/refusal-texts.ts'
 
 /** The most commands that one client may have in flight; further commands wait. A power of two. */
 const commandsMax = 64

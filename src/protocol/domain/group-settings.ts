@@ -2,6 +2,7 @@
  * The settings of one group: their names, defaults and valid values. Names and defaults are those of Kafka 4.3. The
  * ranges are wider, because there are no broker settings to widen them with.
  */
+import { unknownGroupSetting } from './refusal-texts.ts'
 
 /** The settings that users have set, by name. */
 export type GroupSettingValues = Readonly<Record<string, string>>
@@ -176,7 +177,7 @@ export const defaultGroupSettings = groupSettingsOf({})
 /** Returns why a setting cannot have this value, or undefined if it can. Null stands for the default. */
 export function groupSettingProblem (name: string, value: string | null): string | undefined {
   const definition = groupSettingDefinitions.get(name as GroupSettingName)
-  if (definition === undefined) return `Unknown group config name: ${name.slice(0, 200)}`
+  if (definition === undefined) return unknownGroupSetting(name.slice(0, 200))
   if (value === null || definition.accepts(value)) return undefined
   return `Invalid value ${value.slice(0, 200)} for configuration ${name}: it must be ${definition.expected}.`
 }

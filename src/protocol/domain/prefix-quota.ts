@@ -3,6 +3,7 @@
  * is a prefix that ends with `*`, or the whole name of a tube, topic, group or transactional id. Every matching quota
  * applies.
  */
+import { quotaRemedy } from './refusal-texts.ts'
 
 /** What a quota can cap, each with the words for it. */
 export const quotaKinds = {
@@ -57,8 +58,6 @@ export const appliesTo = (quota: StoredQuota, name: string): boolean =>
 export const allowanceOf = (kind: QuotaKind, limit: number): number =>
   Math.max(kind === 'partitions' || kind === 'tubes' ? 100 : 1000, Math.ceil(limit / 10))
 
-const remedy = 'or raise it with "ringmq quota set"'
-
 const ownRemedies: Partial<Record<QuotaKind, string>> = {
   results: 'wait until some expire',
   partitions: 'delete topics',
@@ -73,11 +72,8 @@ export function quotaRefusalText ({ name, limits }: StoredQuota, kind: QuotaKind
     ? `this request alone adds ${added}, so send fewer`
     : ownRemedies[kind]
   return `the quota ${JSON.stringify(name)} limits ${quotaKinds[kind]} to ${limits[kind]}; ` +
-    `${advice ?? 'finish or delete some'}, ${remedy}`
+    `${advice ?? 'finish or delete some'}, ${quotaRemedy}`
 }
-
-/** The error codes have other causes too, so only the text identifies such a refusal. */
-export const isQuotaRefusal = (text: string | null | undefined): boolean => text?.includes(remedy) === true
 
 const none: readonly never[] = []
 

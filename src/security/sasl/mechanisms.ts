@@ -14,6 +14,3 @@ export function isScram (mechanism: string): mechanism is ScramMechanism {
 export class SaslError extends Error {
   override readonly name = 'SaslError'
 }
-
-/** Begins the error that a listener with mandatory logins returns if a client skips the SASL handshake. */
-export const loginRequired = 'this listener requires a login'

@@ -1,6 +1,7 @@
 /** The rules for the APIs that describe and change settings. */
 import { Operation } from '../../../protocol/domain/acl.ts'
 import { groupSettingProblem } from '../../../protocol/domain/group-settings.ts'
+import { unsuitedTopicIn } from '../../../protocol/domain/refusal-texts.ts'
 import { topicSettings } from '../../../config/topic-config.ts'
 import { isRate } from '../../../config/replication-rates.ts'
 import { rootLogger } from '../requests/admin/broker-loggers.ts'
@@ -56,12 +57,10 @@ function hideUnsuitedTopic<Answer extends Response<'alterConfigs'>> (
   context: RequestContext
 ): Answer {
   const resources = response.resources.map(entry => {
-    const [, name, more = 0] =
-      /^the defaults do not suit topic ([^ :]+)(?: and (\d+) more)?:/.exec(entry.errorMessage ?? '') ?? []
-    if (name === undefined || showsTopic(exchange, { name }, context)) return entry
-    const errorMessage = `the defaults do not suit ${
-      Number(more) + 1
-    } of the topics; a user who may describe all topics is told which`
+    const unsuited = unsuitedTopicIn(entry.errorMessage)
+    if (unsuited === undefined || showsTopic(exchange, unsuited, context)) return entry
+    const errorMessage = `the defaults do not suit ${unsuited.others + 1} of the topics; ` +
+      'a user who may describe all topics is told which'
     return { ...entry, errorMessage }
   })
   return { ...response, resources }

@@ -5,6 +5,7 @@
 import { type JobRequestKind, jobRequests } from '../../../actors/partition/jobs/messages.ts'
 import { assert } from '../../../base/assert.ts'
 import { Operation, tubeResource } from '../../../protocol/domain/acl.ts'
+import { withDeniedTube } from '../../../protocol/domain/refusal-texts.ts'
 import type { JobApi, JobRoute } from '../requests/jobs/job-leader.ts'
 import { jobRoutes } from '../requests/jobs/jobs.ts'
 import { audited, changeOf } from './changes.ts'
@@ -22,7 +23,7 @@ function needsTube (operation: Operation): Need<NamedTube> {
   const need = needs(operation, tube)
   return (exchange, subject, context) => {
     const denial = need(exchange, subject, context)
-    return denial && { ...denial, errorMessage: `${denial.errorMessage}: ${tubeResource(subject.tube)}` }
+    return denial && { ...denial, errorMessage: withDeniedTube(`${denial.errorMessage}:`, subject.tube) }
   }
 }
 

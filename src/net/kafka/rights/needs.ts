@@ -8,6 +8,7 @@
  */
 import { clusterResource, nameIn, Operation, ResourceType } from '../../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { denialText } from '../../../protocol/domain/refusal-texts.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
 import type { Rights } from '../../gateway/rights.ts'
 import type { RequestContext } from '../request-context.ts'
@@ -81,8 +82,7 @@ const unknownId: Denial = { errorCode: ErrorCode.UNKNOWN_TOPIC_ID, errorMessage:
 
 /** Builds a denial. The message omits the resource's name, which a client that sent only a topic id must not learn. */
 export function denialOf (operation: Operation, { type, errorCode }: Resource<never>): Denial {
-  const right = `${nameIn(Operation, operation)} on this ${nameIn(ResourceType, type)}`
-  return { errorCode, errorMessage: `denied: an ACL must allow ${right}` }
+  return { errorCode, errorMessage: denialText(nameIn(Operation, operation), `this ${nameIn(ResourceType, type)}`) }
 }
 
 /** Builds a check that requires a right. With `allowsStrictly`, it is enforced even in security mode `migrate`. */

@@ -5,8 +5,9 @@
  * A completion that has locked its job first stands.
  */
 import { assert } from '../../../../base/assert.ts'
-import { Operation, tubeResource } from '../../../../protocol/domain/acl.ts'
+import { Operation } from '../../../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { withDeniedTube } from '../../../../protocol/domain/refusal-texts.ts'
 import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import { DueSlots } from '../queue/due-slots.ts'
@@ -58,7 +59,7 @@ export class FlowCancels {
       if (slot === -1 || !access.shows(request, Operation.Describe, tube)) {
         return responses.confirm(out, () => respond('unknown', ''))
       }
-      const text = `cancelling job ${id} needs Delete on ${tubeResource(tube)}`
+      const text = withDeniedTube(`cancelling job ${id} needs Delete on`, tube)
       return responses.reject(request, ErrorCode.TOPIC_AUTHORIZATION_FAILED, out, text)
     }
     if (tables.slots.state(slot) === SlotState.done || tables.debounces.isReplaced(slot)) {

@@ -15,6 +15,7 @@ import { normalCron } from '../../../../base/timing/cron.ts'
 import { afterSet } from '../../../../protocol/domain/schedules/progression.ts'
 import { Timetable } from '../../../../protocol/domain/schedules/timetable.ts'
 import { ambiguityText, scheduleNameProblem, timingProblem } from '../../../../protocol/domain/schedules/timing.ts'
+import { denialText, scheduleTubes } from '../../../../protocol/domain/refusal-texts.ts'
 import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
 import { ReadIndexQueue } from '../../../../replication/replica/read-index-queue.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
@@ -224,7 +225,7 @@ export class ScheduleRequests {
     }
     const denial = this.#deletesOwn(request, schedule)
       ? undefined
-      : this.#denial(request, [schedule.tube], 'the tube of the schedule that has this name')
+      : this.#denial(request, [schedule.tube], scheduleTubes.owner)
     if (denial !== undefined) return denial
     if (request.kind === 'delete-schedule') return this.#changes.delete(call, schedule)
     const { action } = request
@@ -298,17 +299,14 @@ export class ScheduleRequests {
   }
 
   #flowDenial (request: NamedRequest, template: RunTemplate): Rejection | undefined {
-    return this.#denial(request, flowTubesOf(template), "each tube of the schedule's flow")
+    return this.#denial(request, flowTubesOf(template), scheduleTubes.flow)
   }
 
   /** Returns an error unless the ACLs allow the request on all `tubes`. The error reveals no tube names. */
   #denial (request: NamedRequest, tubes: readonly string[], which: string): Rejection | undefined {
     const [{ access }, operation] = [this.#dependencies.runs, operationOf(request)]
     if (tubes.every(tube => access?.allows(request, apis[request.kind], operation, tube) !== false)) return undefined
-    return [
-      ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-      `denied: an ACL must allow ${nameIn(Operation, operation)} on ${which}`
-    ]
+    return [ErrorCode.TOPIC_AUTHORIZATION_FAILED, denialText(nameIn(Operation, operation), which)]
   }
 
   #reject (request: ScheduleRequest, [errorCode, errorMessage]: Rejection, out: Outbox): void {

@@ -5,6 +5,7 @@ import { allBrokers, isRate } from '../../../../config/replication-rates.ts'
 import { readTopicSetting, shortened, topicSetting } from '../../../../config/topic-config.ts'
 import type { ConfigChange } from '../../../../actors/controller/messages.ts'
 import type { RequestContext } from '../../request-context.ts'
+import { fixedSettingText, noSuchSetting } from '../../../../protocol/domain/refusal-texts.ts'
 
 /** Returns why a setting of one broker, or of all, cannot be written. Returns undefined if it can. */
 export function fixedProblem (name: string, broker: string, { options }: RequestContext): string | undefined {
@@ -21,9 +22,9 @@ export function fixedProblem (name: string, broker: string, { options }: Request
   }
   const ofRingmq = options.shownSettings?.get(name)
   const shared = ofRingmq?.brokerWide ?? name.replace(/\.(hours|minutes)$/, '.ms')
-  const advice = ofRingmq === undefined ? ofFile ?? '; RingMQ has no such setting' : '; set it in broker.yaml'
+  const advice = ofRingmq === undefined ? ofFile ?? noSuchSetting : '; set it in broker.yaml'
   const alternative = settingsByDefault.has(shared) ? `; the cluster-wide default ${shared} needs no restart` : ''
-  return `${shortened(name)} cannot change while the broker runs${advice}${alternative}`
+  return fixedSettingText(shortened(name)) + advice + alternative
 }
 
 /**
