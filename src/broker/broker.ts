@@ -73,7 +73,7 @@ import type { MainRequest } from './main-request.ts'
 import type { SharedScans } from '../storage/maintenance/shared-scans.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
 import { createConnectionCounts } from '../runtime/threads/connection-counts.ts'
-import { createSharedSlots } from '../runtime/threads/shared-slots.ts'
+import { createSharedPermits } from '../runtime/threads/shared-permits.ts'
 import { permissionProblem } from './main/permission-problem.ts'
 import { firstThreadsOf } from './main/first-threads.ts'
 import { checkThreadStart } from './main/check-thread-start.ts'
@@ -545,8 +545,8 @@ function reactorInit (
     topicMetrics: createTopicMetrics(threads, config.metricsTopics),
     loadBoard: createLoadBoard(threads),
     shares: createShares(threads),
-    cleanerSlots: createSharedSlots(cleanerRoundsMax),
-    loginSlots: createSharedSlots(Math.max(1, Math.floor(poolSize() / 4))),
+    cleanerPermits: createSharedPermits(cleanerRoundsMax),
+    loginPermits: createSharedPermits(Math.max(1, Math.floor(poolSize() / 4))),
     connectionCounts: createConnectionCounts(threads),
     replicationBuckets: createBuckets(),
     linkWindows: createLinkWindows(threads),

@@ -9,7 +9,7 @@ import { delegationHeader, keyHeader, readDelegation } from '../security/delegat
 import { ClientCache } from './client-cache.ts'
 import type { RouteContext, RouteEnv } from './route-context.ts'
 import { RequestBodies } from './request-bodies.ts'
-import { RequestSlots } from './request-slots.ts'
+import { RequestPermits } from './request-permits.ts'
 
 /** A new connection has this long to send the secret key which proves that it comes from the broker. */
 const keyMsMax = 10_000
@@ -26,7 +26,7 @@ export class ConsoleServer {
   readonly #registry: RouteContext['registry']
   readonly #server: http.Server
   readonly #clients = new ClientCache()
-  readonly #slots = new RequestSlots()
+  readonly #permits = new RequestPermits()
   readonly #contexts = new WeakMap<object, RouteContext>()
   readonly #dispatch: ReturnType<typeof getRequestListener>
   readonly #bodies = new RequestBodies()
@@ -60,7 +60,7 @@ export class ConsoleServer {
     const { signal } = ended
     response.once('close', () => ended.abort())
     const delegation = header === undefined ? undefined : readDelegation(String(header))
-    const refusal = this.#slots.take(delegation?.caller, mayWait(request), signal)
+    const refusal = this.#permits.take(delegation?.caller, mayWait(request), signal)
     const holder = { caller: delegation?.caller ?? { principal: '' }, signal }
     const body = await this.#bodies.read(request, holder, refusal === undefined)
     if (signal.aborted) return

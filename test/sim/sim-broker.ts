@@ -12,7 +12,7 @@ import { createMetrics, type Metric, ThreadCounters, countersByThread } from '..
 import { createShares } from '../../src/base/fair-share.ts'
 import { createLoadBoard } from '../../src/runtime/threads/load-board.ts'
 import { createConnectionCounts } from '../../src/runtime/threads/connection-counts.ts'
-import { createSharedSlots } from '../../src/runtime/threads/shared-slots.ts'
+import { createSharedPermits } from '../../src/runtime/threads/shared-permits.ts'
 import { createBuckets } from '../../src/runtime/threads/shared-buckets.ts'
 import { createTopicMetrics } from '../../src/runtime/metrics/topic-metrics.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
@@ -366,9 +366,9 @@ export class SimBroker {
       memoryBoard: MemoryBoard.create(threads).buffer,
       shares: createShares(threads),
       clockWords: createClockWords(),
-      cleanerSlots: createSharedSlots(1),
+      cleanerPermits: createSharedPermits(1),
       connectionCounts: createConnectionCounts(config.securityMode === 'off' ? 0 : threads),
-      loginSlots: createSharedSlots(1),
+      loginPermits: createSharedPermits(1),
       replicationBuckets: createBuckets(),
       linkWindows: createLinkWindows(threads),
       readBuckets: createBuckets(),

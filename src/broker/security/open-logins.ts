@@ -5,7 +5,7 @@ import { KafkaLogins } from '../../net/kafka/login/kafka-logins.ts'
 import { unauthenticatedLimits } from '../../net/kafka/login/unauthenticated-connections.ts'
 import { Logins } from '../../net/login/logins.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
-import { SharedSlots } from '../../runtime/threads/shared-slots.ts'
+import { SharedPermits } from '../../runtime/threads/shared-permits.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import type { ReactorIo } from '../reactor/reactor-io.ts'
 
@@ -17,7 +17,7 @@ export function loginOpener (
   { clock, sleep, securityFiles }: Pick<ReactorIo, 'clock' | 'sleep' | 'securityFiles'>
 ): OpenLogins {
   const { config } = init
-  const slots = new SharedSlots(init.loginSlots, thread)
+  const permits = new SharedPermits(init.loginPermits, thread)
   return (gateway, metrics, requestMemoryBytes) => {
     const logins = gateway.logins = new Logins(
       {
@@ -26,7 +26,7 @@ export function loginOpener (
         issuer: config.oauthIssuer,
         audience: config.oauthAudience
       },
-      { users: gateway.security!, files: securityFiles, audit: gateway.audit, metrics, clock, sleep, slots }
+      { users: gateway.security!, files: securityFiles, audit: gateway.audit, metrics, clock, sleep, permits }
     )
     gateway.attach({ sweep: () => {}, end: logins.close })
     const reauthMs = config.securityReauthMs === -1 ? Infinity : config.securityReauthMs

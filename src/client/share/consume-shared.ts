@@ -19,7 +19,7 @@ import { ShareMember } from './share-member.ts'
 import { noLeader, SharePartitions } from './share-partitions.ts'
 import { type AttemptRules, clusterFollower, prepareGroup, type ShareOptions } from './share-setup.ts'
 import { ShareWork } from './share-work.ts'
-import { Slots } from './slots.ts'
+import { Permits } from './permits.ts'
 
 interface RunOptions extends ShareOptions {
   readonly handler: AttemptHandler
@@ -62,7 +62,7 @@ class ShareRun {
     setMaxListeners(0, stop) // the fetcher of each leader adds a listener
     const cluster = client.router.cluster.apart()
     const partitions = new SharePartitions(cluster, topics, onError)
-    const slots = new Slots(concurrency)
+    const permits = new Permits(concurrency)
     const retries = new RetryAllowance(concurrency)
     const runner = this.#runner = runnerOf(options, rules.policy, signals.expired)
     const attempts = new ShareAttempts(client, names, { ...rules, runner, handler, onError })
@@ -76,7 +76,7 @@ class ShareRun {
       acknowledger,
       attempts,
       holders,
-      slots,
+      permits,
       retries,
       concurrency,
       hasTimeLimit: rules.limit !== undefined,
@@ -85,7 +85,7 @@ class ShareRun {
       fail: this.#fail
     })
     const onAcquired = this.#work.add.bind(this.#work)
-    this.#fetching = { cluster, holders, partitions, slots, retries, stop, onAcquired, onError }
+    this.#fetching = { cluster, holders, partitions, permits, retries, stop, onAcquired, onError }
     partitions.onChange = () => this.#startFetchers()
   }
 

@@ -1,11 +1,11 @@
 /**
- * Acquires messages from one leader for the consumer's free slots.
+ * Acquires messages from one leader for the consumer's free permits.
  *
- * A fetch that waits must not keep slots, or an idle leader would starve the busy ones. So there are two kinds:
+ * A fetch that waits must not keep permits, or an idle leader would starve the busy ones. So there are two kinds:
  *
- * - After a response with messages, the next fetch keeps its slots, and the leader responds at once.
- * - After an empty response, the next fetch waits at the leader and keeps no slots. Its messages may then find all
- *   slots taken, in which case the consumer gives them back (see `share-work.ts`).
+ * - After a response with messages, the next fetch keeps its permits, and the leader responds at once.
+ * - After an empty response, the next fetch waits at the leader and keeps no permits. Its messages may then find all
+ *   permits taken, in which case the consumer gives them back (see `share-work.ts`).
  */
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
@@ -24,7 +24,7 @@ import type { LockHolders } from './lock-holders.ts'
 import type { RetryAllowance } from './retry-allowance.ts'
 import type { MemberName } from './share-member.ts'
 import { byTopicId, type SharePartition, type SharePartitions } from './share-partitions.ts'
-import type { Slots } from './slots.ts'
+import type { Permits } from './permits.ts'
 
 type Response = ResponseToRead<typeof shareFetch>
 export type Acquired = Response['topics'][number]['partitions'][number]
@@ -33,7 +33,7 @@ export interface FetcherOptions {
   readonly cluster: Cluster
   readonly holders: LockHolders
   readonly partitions: SharePartitions
-  readonly slots: Slots
+  readonly permits: Permits
   readonly retries: RetryAllowance
   readonly stop: AbortSignal
   readonly onAcquired: (partition: SharePartition, acquired: Acquired, lease: Lease) => void
@@ -44,7 +44,7 @@ export interface FetcherOptions {
 const waitMs = 500
 /** A leader that responds to waiting fetches at once, and without messages, is asked at most this often. */
 const emptyMsMin = 20
-/** A leader that has not responded after this time may be frozen, so others get its slots and its retries. */
+/** A leader that has not responded after this time may be frozen, so others get its permits and its retries. */
 const reservedMsMax = 1000
 const recordsMax = 10_000
 const epochMax = 2 ** 31 - 1
@@ -94,17 +94,17 @@ export class LeaderFetcher {
   }
 
   async #takeTurn (): Promise<void> {
-    const { cluster, slots, retries, stop } = this.#options
+    const { cluster, permits, retries, stop } = this.#options
     if (this.#connection?.isOpen !== true) {
       this.#session = []
       retries.dequeue(this.#node)
       this.#connection = await untilAborted(cluster.openTo(this.#node, cluster.responseTimeoutMs + waitMs), stop)
     }
-    const count = await untilAborted(slots.reserve(), stop)
+    const count = await untilAborted(permits.reserve(), stop)
     if (count === undefined) return
     let reserved = count
     const release = (): void => {
-      slots.release(reserved)
+      permits.release(reserved)
       reserved = 0
     }
     if (this.#isIdle) release()
@@ -120,7 +120,7 @@ export class LeaderFetcher {
     if (pauseMs > 0) await sleep(pauseMs, stop)
   }
 
-  /** @returns how long to pause. A throttled fetch would otherwise wait in the connection, and keep its slots. */
+  /** @returns how long to pause. A throttled fetch would otherwise wait in the connection, and keep its permits. */
   async #fetch (maxRecords: number): Promise<number> {
     const led = this.#led()
     if (led.length === 0) return 0

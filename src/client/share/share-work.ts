@@ -2,7 +2,7 @@
  * Takes acquired messages to their handlers, and ends their locks.
  *
  * ```
- *  acquired -> confirm a doubtful lock -> wait for a slot -> handler -> accept, release or reject
+ *  acquired -> confirm a doubtful lock -> wait for a permit -> handler -> accept, release or reject
  *                        \-----------------------\--------------\-----> give back, which counts no attempt
  * ```
  *
@@ -23,12 +23,12 @@ import { type LockOwner, MessageLock } from './message-lock.ts'
 import type { RetryAllowance } from './retry-allowance.ts'
 import type { Delivery, ShareAttempts } from './share-attempts.ts'
 import type { SharePartition } from './share-partitions.ts'
-import type { Slots } from './slots.ts'
+import type { Permits } from './permits.ts'
 
 export interface ShareWorkOptions extends LockOwner {
   readonly attempts: ShareAttempts
   readonly holders: LockHolders
-  readonly slots: Slots
+  readonly permits: Permits
   readonly retries: RetryAllowance
   readonly concurrency: number
   readonly hasTimeLimit: boolean
@@ -55,7 +55,7 @@ interface Group {
   room: number
 }
 
-/** A message that finds no slot within this time is given back, because another consumer may be idle. */
+/** A message that finds no permit within this time is given back, because another consumer may be idle. */
 const queuedMsMax = 100
 /** How long the consumer waits, before and after suspects, for the acknowledgements that a crash would lose. */
 const flushMsMax = 2000
@@ -134,12 +134,12 @@ export class ShareWork {
   }
 
   async #process (delivery: Work, partition: SharePartition, { holder, sentAtMs }: Lease): Promise<void> {
-    const { holders, slots, retries } = this.#options
+    const { holders, permits, retries } = this.#options
     const { lock, message } = delivery
     const name = `${partition.topicId}/${message.partition}/${message.offset}`
     const previous = this.#newest.get(name)
     this.#newest.set(name, lock)
-    slots.take(1)
+    permits.take(1)
     if (previous !== undefined || sentAtMs <= partition.lateAcknowledgementMs) {
       // An acknowledgement names no delivery, so one that was meant for an earlier delivery can end this lock.
       previous?.expire()
@@ -155,7 +155,7 @@ export class ShareWork {
       retries.noteFirstAttempt()
     }
     const settled = this.#settle(lock, AcknowledgeType.giveBack)
-    slots.release(1)
+    permits.release(1)
     await settled
     if (this.#newest.get(name) === lock) this.#newest.delete(name)
   }
@@ -225,9 +225,9 @@ export class ShareWork {
 
   /** Processes suspects while the consumer holds nothing else, so that another crash narrows the search to them. */
   async #runApart (members: readonly Work[]): Group['ended'] {
-    const { slots, concurrency } = this.#options
+    const { permits, concurrency } = this.#options
     const { lock, maxSuspects, hungMs, omittedLapses } = members[0]!
-    slots.take(concurrency)
+    permits.take(concurrency)
     await this.#untilIdleOrHung(hungMs)
     this.#group!.room = 0
     await this.#flush(this.#locks.difference(new Set(members.map(({ lock }) => lock))))
@@ -238,7 +238,7 @@ export class ShareWork {
     await this.#untilIdleOrHung(hungMs)
     if (isAlone && lock.isHeld) await Promise.race([lock.renew(AcknowledgeType.accompany), lock.ended()])
     await this.#flush(this.#locks)
-    slots.release(concurrency)
+    permits.release(concurrency)
     this.#group = undefined
     return runs
   }

@@ -16,7 +16,7 @@ export interface CheckQueueDependencies {
   readonly clock: Clock
   readonly sleep: (delayMs: number) => Promise<void>
   /** The semaphore that limits how many checks run at once across all threads. */
-  readonly slots: { readonly areAllTaken: boolean, take(): boolean, release(): void }
+  readonly permits: { readonly areAllTaken: boolean, take(): boolean, release(): void }
 }
 
 interface Waiting {
@@ -60,21 +60,21 @@ export class CheckQueue {
   }
 
   async #serve (): Promise<void> {
-    const { clock, sleep, slots } = this.#dependencies
+    const { clock, sleep, permits } = this.#dependencies
     this.#isServing = true
     for (let next; (next = this.#waiting.takeNext()) !== undefined;) {
       this.#bytes -= next.bytes
       const isLate = (): boolean => clock.monotonicMs() - next.sinceMs > waitMsMax
-      let hasSlot = false
-      while (!isLate() && !(hasSlot = slots.take())) await sleep(pollMs)
-      if (!hasSlot) {
+      let hasPermit = false
+      while (!isLate() && !(hasPermit = permits.take())) await sleep(pollMs)
+      if (!hasPermit) {
         next.drop()
         continue
       }
       await next.run()
-      const mayOthersWait = slots.areAllTaken
-      slots.release()
-      // Other threads poll for a free slot, so pause to give them a chance before this thread takes it again.
+      const mayOthersWait = permits.areAllTaken
+      permits.release()
+      // Other threads poll for a free permit, so pause to give them a chance before this thread takes it again.
       if (mayOthersWait) await sleep(2 * pollMs)
     }
     this.#isServing = false

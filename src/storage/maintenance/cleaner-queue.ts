@@ -10,7 +10,7 @@ import { Cleaning, type CleaningLimits, type CleaningIo } from '../log/compactio
 import type { Cleaner, CleanerTurn, StopFlag } from '../log/compaction/round.ts'
 import { MemoryBudget } from '../../runtime/memory-budget.ts'
 import type { Offload } from '../../runtime/threads/offload.ts'
-import type { SharedSlots } from '../../runtime/threads/shared-slots.ts'
+import type { SharedPermits } from '../../runtime/threads/shared-permits.ts'
 import type { ErrorLine } from './cleaner-job.ts'
 
 const pollMs = 50
@@ -28,7 +28,7 @@ export interface CleanerQueueOptions extends Pick<CleaningLimits, 'memoryBytes' 
     readonly log: LogOutput
     readonly memory?: MemoryBudget
   }
-  readonly slots: SharedSlots
+  readonly permits: SharedPermits
   /** Whether the files that the compaction thread writes are readable only by their owner. */
   readonly isPrivate?: boolean
 }
@@ -76,7 +76,7 @@ export class CleanerQueue {
     for (const { stop, resolve } of this.#waiting) if (stop[0] === 1) resolve(undefined)
     this.#waiting = this.#waiting.filter(({ stop }) => stop[0] !== 1)
     if (this.#memory.fullness === 'critical') return
-    if (this.#isBusy || this.#waiting.length === 0 || !this.#options.slots.take()) return
+    if (this.#isBusy || this.#waiting.length === 0 || !this.#options.permits.take()) return
     this.#isBusy = true
     const { stop, resolve } = this.#waiting.shift()!
     const { bytesPerSecond, io } = this.#options
@@ -99,11 +99,11 @@ export class CleanerQueue {
   }
 
   async #release (): Promise<void> {
-    const { slots, io } = this.#options
-    const isContended = slots.areAllTaken
-    slots.release()
+    const { permits, io } = this.#options
+    const isContended = permits.areAllTaken
+    permits.release()
     this.#mapBytes = 0
-    // Other threads may be polling for the slot, and must get their chance before this one takes it again.
+    // Other threads may be polling for the permit, and must get their chance before this one takes it again.
     if (isContended) await io.sleep(2 * pollMs)
     this.#isBusy = false
     this.#admit()

@@ -15,11 +15,11 @@ async function openStage (t: Test, replicas: number): Promise<Stage> {
   return stage
 }
 
-t.test('one slot serves all leaders, whether the others are idle or busy', async t => {
+t.test('one permit serves all leaders, whether the others are idle or busy', async t => {
   const stage = await openStage(t, 1)
   const { partitions } = await stage.client.admin().getTopicInfo(stage.name)
   t.equal(new Set(partitions.map(({ leader }) => leader)).size, 3)
-  // If the two idle leaders kept the slot while they wait, these messages would outlast the test.
+  // If the two idle leaders kept the permit while they wait, these messages would outlast the test.
   await stage.send(numbers(300))
   let [running, runningMax] = [0, 0]
   stage.start({}, async ({ value }) => {

@@ -60,7 +60,7 @@ t.test('a broker that is not RingMQ is named as the cause', async t => {
   })
 })
 
-test('a consumer acquires only for its free slots, and only the first message of a key', async (t, stage) => {
+test('a consumer acquires only for its free permits, and only the first message of a key', async (t, stage) => {
   await stage.send(['a1', 'a2', 'b1', 'c1'])
   const released = Promise.withResolvers<void>()
   stage.start({ concurrency: 2 }, () => released.promise)

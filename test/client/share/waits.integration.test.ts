@@ -70,7 +70,7 @@ test('the key of a handler that overruns its timeout waits for it', async (t, st
   t.same([stage.seen, stage.errors], [['a1/1', 'returned', 'a2/1'], []])
 })
 
-test('a handler that never ends is abandoned, and frees its slot', async (t, stage) => {
+test('a handler that never ends is abandoned, and frees its permit', async (t, stage) => {
   await stage.send(['a1'])
   const consumer = stage.start(
     { orderBy: 'none', timeout: '20ms' },

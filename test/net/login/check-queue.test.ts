@@ -2,12 +2,16 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { CheckQueue } from '../../../src/net/login/check-queue.ts'
-import { createSharedSlots, SharedSlots } from '../../../src/runtime/threads/shared-slots.ts'
+import { createSharedPermits, SharedPermits } from '../../../src/runtime/threads/shared-permits.ts'
 
-function open (shared = createSharedSlots(2), thread = 0) {
+function open (shared = createSharedPermits(2), thread = 0) {
   const time = { ms: 0 }
   const clock = { wallMs: () => time.ms, monotonicMs: () => time.ms }
-  const queue = new CheckQueue({ clock, sleep: async () => await nextTurn(), slots: new SharedSlots(shared, thread) })
+  const queue = new CheckQueue({
+    clock,
+    sleep: async () => await nextTurn(),
+    permits: new SharedPermits(shared, thread)
+  })
   const ask = async (host: string, bytes = 1): Promise<string | undefined> =>
     await queue.run(host, bytes, async () => host)
   /** Occupies the queue until the result is called. */
@@ -55,8 +59,8 @@ t.test('a check that has waited too long is dropped, and one that throws stops n
   t.equal(await ask('a'), 'a')
 })
 
-t.test('threads share the slots, and a busy thread lets another one in', async t => {
-  const shared = createSharedSlots(1)
+t.test('threads share the permits, and a busy thread lets another one in', async t => {
+  const shared = createSharedPermits(1)
   const [busy, other] = [open(shared, 0), open(shared, 1)]
   const unblock = busy.block()
   const order: unknown[] = []

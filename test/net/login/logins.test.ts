@@ -5,7 +5,7 @@ import { createMetrics, ThreadCounters, metrics } from '../../../src/runtime/met
 import type { PeerCertificate } from '../../../src/net/client-socket.ts'
 import { SecurityCache } from '../../../src/net/gateway/security-cache.ts'
 import { type LoginResult, Logins, type SaslStep } from '../../../src/net/login/logins.ts'
-import { createSharedSlots, SharedSlots } from '../../../src/runtime/threads/shared-slots.ts'
+import { createSharedPermits, SharedPermits } from '../../../src/runtime/threads/shared-permits.ts'
 import { bytesOf, textOf } from '../../../src/security/sasl/message-text.ts'
 import { bearerAcknowledgement, writeBearer } from '../../../src/security/sasl/oauth-bearer.ts'
 import { ScramClient, ScramPassword } from '../../../src/security/sasl/scram-client.ts'
@@ -40,7 +40,7 @@ class Kit {
   onSleep = (): void => {}
 
   constructor ({ isEnforced = true, isCurrent = true } = {}) {
-    const slots = new SharedSlots(createSharedSlots(2), 0)
+    const permits = new SharedPermits(createSharedPermits(2), 0)
     const listeners = [
       plainListener,
       { ...plainListener, name: 'named', tokenName: 'name' },
@@ -59,7 +59,11 @@ class Kit {
           this.sleeps.push(ms)
           this.onSleep()
         },
-        slots: { areAllTaken: false, take: () => ++this.checks > 0 && slots.take(), release: () => slots.release() }
+        permits: {
+          areAllTaken: false,
+          take: () => ++this.checks > 0 && permits.take(),
+          release: () => permits.release()
+        }
       }
     )
     this.apply({ kind: 'credential-set', user: 'alice', mechanism: sha256, verifier: first })

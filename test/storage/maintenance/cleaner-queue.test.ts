@@ -6,7 +6,7 @@ import { CleanerQueue } from '../../../src/storage/maintenance/cleaner-queue.ts'
 import type { Disk } from '../../../src/storage/disk/disk.ts'
 import { RealDisk } from '../../../src/storage/disk/real-disk.ts'
 import { MemoryDisk } from '../../../src/storage/disk/memory-disk.ts'
-import { createSharedSlots, SharedSlots } from '../../../src/runtime/threads/shared-slots.ts'
+import { createSharedPermits, SharedPermits } from '../../../src/runtime/threads/shared-permits.ts'
 import { closeSegment, compact, directory, keyed, recordsIn, stored } from '../log/compaction-kit.ts'
 import { LogHost } from '../log/kit.ts'
 import { MemoryKit } from '../../runtime/memory-kit.ts'
@@ -14,7 +14,7 @@ import { MemoryKit } from '../../runtime/memory-kit.ts'
 function queueOf (
   disk: Disk,
   {
-    slots = new SharedSlots(createSharedSlots(2), 0),
+    permits = new SharedPermits(createSharedPermits(2), 0),
     bytesPerSecond = Infinity,
     memory = new MemoryKit().memory,
     onSleep = (_delayMs: number) => {}
@@ -29,7 +29,7 @@ function queueOf (
   const clock = { ...systemClock, monotonicMs: () => nowMs }
   const log = { logger: silentLogger, flush: () => {}, close: async () => {} }
   const io = { disk, log, diskIsShared: disk instanceof RealDisk, clock, random: seededRandom(1), sleep, memory }
-  return new CleanerQueue({ io, slots, memoryBytes: 1 << 20, bytesPerSecond })
+  return new CleanerQueue({ io, permits, memoryBytes: 1 << 20, bytesPerSecond })
 }
 
 t.test('a round runs on another thread, and keeps the time of the last write', async t => {
@@ -48,9 +48,9 @@ t.test('a round runs on another thread, and keeps the time of the last write', a
   await queue.close()
 })
 
-t.test('a thread runs one round at a time, and all threads share the slots', async t => {
-  const shared = createSharedSlots(2)
-  const queues = [0, 1, 2].map(thread => queueOf(new MemoryDisk(), { slots: new SharedSlots(shared, thread) }))
+t.test('a thread runs one round at a time, and all threads share the permits', async t => {
+  const shared = createSharedPermits(2)
+  const queues = [0, 1, 2].map(thread => queueOf(new MemoryDisk(), { permits: new SharedPermits(shared, thread) }))
   const stop = new Uint8Array(1)
   const first = await queues[0]!.cleaner(new Uint8Array(1))
   const behindFirst = queues[0]!.cleaner(stop)
@@ -58,10 +58,10 @@ t.test('a thread runs one round at a time, and all threads share the slots', asy
   const third = queues[2]!.cleaner(new Uint8Array(1))
   t.equal(await Promise.race([behindFirst, third, new Promise(resolve => setImmediate(resolve, 'wait'))]), 'wait')
   await first!.end()
-  t.ok(await third, 'another thread gets the slot first')
+  t.ok(await third, 'another thread gets the permit first')
   stop[0] = 1
   t.equal(await behindFirst, undefined)
-  t.ok(new SharedSlots(shared, 1).take(), 'a restarted thread frees its slot')
+  t.ok(new SharedPermits(shared, 1).take(), 'a restarted thread frees its permit')
 })
 
 t.test('the throttle counts reads and writes', async t => {

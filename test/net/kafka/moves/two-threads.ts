@@ -15,7 +15,7 @@ import { ThreadLoad } from '../../../../src/runtime/threads/thread-load.ts'
 import { guard } from '../../../../src/net/kafka/rights/rules.ts'
 import type { Session } from '../../../../src/net/kafka/session.ts'
 import { ConnectionCounts, createConnectionCounts } from '../../../../src/runtime/threads/connection-counts.ts'
-import { createSharedSlots } from '../../../../src/runtime/threads/shared-slots.ts'
+import { createSharedPermits } from '../../../../src/runtime/threads/shared-permits.ts'
 import { noAudit } from '../../../../src/security/audit.ts'
 import type { SecurityRecord } from '../../../../src/security/records.ts'
 import { SecurityFiles } from '../../../../src/security/security-files.ts'
@@ -128,7 +128,7 @@ export class TwoThreads {
 
 function securityOf (listener: ListenerConfig): Pick<ReactorSecurity, 'openRights' | 'secure'> {
   const config = { ...brokerConfig(), securityMode: 'on', securityReauthMs: 3_600_000 }
-  const init = { config, listenerConfigs: [listener], loginSlots: createSharedSlots(1) }
+  const init = { config, listenerConfigs: [listener], loginPermits: createSharedPermits(1) }
   const io = {
     clock: systemClock,
     sleep: async () => {},

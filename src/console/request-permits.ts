@@ -1,8 +1,8 @@
-/** Limits the console's concurrent requests, so that neither a single user nor long polls can use up all slots. */
+/** Limits the console's concurrent requests, so that neither a single user nor long polls can use up all permits. */
 import type { Caller } from '../security/caller.ts'
 import { SharedPool } from '../base/shared-pool.ts'
 
-export class RequestSlots {
+export class RequestPermits {
   readonly #pools = {
     requests: new SharedPool(512, 8),
     'long polls and streams': new SharedPool(256, 4),
@@ -10,9 +10,9 @@ export class RequestSlots {
   }
 
   /**
-   * Takes a slot until `signal` is aborted.
+   * Takes a permit until `signal` is aborted.
    * @param caller  undefined for a static file of the web UI, which needs no login
-   * @returns why the request is rejected, or undefined if it has a slot
+   * @returns why the request is rejected, or undefined if it has a permit
    */
   take (caller: Caller | undefined, waits: boolean, signal: AbortSignal): string | undefined {
     const kind = caller === undefined ? 'requests for files' : waits ? 'long polls and streams' : 'requests'

@@ -1,16 +1,16 @@
 import t from 'tap'
-import { RequestSlots } from '../../src/console/request-slots.ts'
+import { RequestPermits } from '../../src/console/request-permits.ts'
 import { anonymousCaller, type Caller, callerOf } from '../../src/security/caller.ts'
 
 const origin = { host: '10.0.0.1', listener: 'default', isTls: true }
 
-t.test('neither a user nor strangers can take all slots', async t => {
-  const slots = new RequestSlots()
+t.test('neither a user nor strangers can take all permits', async t => {
+  const permits = new RequestPermits()
   const ends: AbortController[] = []
   const takeAll = (caller: Caller | undefined, waits = false): number => {
     for (let count = 0;; count++) {
       ends.push(new AbortController())
-      if (slots.take(caller, waits, ends.at(-1)!.signal) !== undefined) return count
+      if (permits.take(caller, waits, ends.at(-1)!.signal) !== undefined) return count
     }
   }
   const [alice, bob] = ['User:alice', 'User:bob'].map(principal => callerOf(origin, principal, 'PLAIN'))

@@ -1,10 +1,10 @@
 import { realTimers } from '../../base/host/real-timers.ts'
 
 /**
- * Divides a consumer's free capacity among the leaders that it fetches from. A slot is the capacity for one handler.
- * Leaders are served in the order in which they ask, so they take turns even if there is only one slot.
+ * Divides a consumer's free capacity among the leaders that it fetches from. A permit is the capacity for one handler.
+ * Leaders are served in the order in which they ask, so they take turns even if there is only one permit.
  */
-export class Slots {
+export class Permits {
   /** Negative while the consumer has more messages than it can start. */
   #free: number
   readonly #waiting: Array<(count: number) => void> = []
@@ -14,13 +14,13 @@ export class Slots {
     this.#free = count
   }
 
-  /** Waits for at least one free slot, and returns how many it has taken. */
+  /** Waits for at least one free permit, and returns how many it has taken. */
   async reserve (): Promise<number> {
     this.#schedule()
     return await new Promise(resolve => this.#waiting.push(resolve))
   }
 
-  /** Takes slots, whether or not they are free. */
+  /** Takes permits, whether or not they are free. */
   take (count: number): void {
     this.#free -= count
   }
