@@ -25,7 +25,7 @@ export const jobNeeds = {
   holdKey: { feature: 'keyLimits', subject: 'holdKey needs' }
 } as const satisfies Record<string, Need>
 
-/** Lets the broker recognize a retried call and apply the call only once. Ignored below feature level 14. */
+/** Lets the broker recognize a retried call and apply the call only once. */
 export const retryToken = struct({
   /** A random name of the client's process, of 1 to 32 letters, digits, `-` and `_`. */
   sender: string(),
@@ -50,7 +50,7 @@ export const reservedJob = {
   ttrMs: int64(),
   /** The number of reservations of the job, including this one. */
   attempts: int32(),
-  /** How many attempts ended in a reservation timeout or a lost worker. Counting them needs feature level 8. */
+  /** How many attempts ended in a reservation timeout or a lost worker. */
   crashes: int32().tagged(0),
   /** The tenant that the job belongs to, or empty. */
   key: string().tagged(2),
@@ -91,7 +91,7 @@ export const tubeLimits = {
   burst: int32().or(0),
   /** A job that loses its worker or exceeds its time to run is buried once it has had this many attempts. */
   attemptsMax: int32().or(0),
-  /** Whether `rate` is a hard cap in every period, whatever `burst` is. It is ignored below feature level 14. */
+  /** Whether `rate` is a hard cap in every period, whatever `burst` is. */
   isStrict: bool().tagged(0)
 }
 

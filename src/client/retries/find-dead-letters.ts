@@ -42,7 +42,7 @@ export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> 
 }
 
 /**
- * Chooses among dead-letter topics that name the same source topic and group; older brokers let anybody name them.
+ * Chooses among dead-letter topics that name the same source topic and group, as stored ones without an owner can.
  * Topics named after the source and group win, because consumers write there. The default suffix comes first.
  */
 function preferOwn (rivals: RetryNames[]): RetryNames[] {

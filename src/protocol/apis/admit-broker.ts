@@ -1,6 +1,6 @@
 /**
  * Lets a removed broker join again with the data folder that it had. The broker is found by `brokerId` unless that is
- * -1, and by `name` unless that is null. The request may be repeated. It needs feature level 14.
+ * -1, and by `name` unless that is null. The request may be repeated.
  */
 import { defineApi } from '../api.ts'
 import { responseHead } from '../common-fields.ts'

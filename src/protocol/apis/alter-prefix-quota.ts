@@ -1,4 +1,4 @@
-/** Changes limits of one quota for names. Requires the Alter permission on the cluster, and feature level 18. */
+/** Changes limits of one quota for names. Requires the Alter permission on the cluster. */
 import { defineApi } from '../api.ts'
 import { responseHead } from '../common-fields.ts'
 import { array, int64, string } from '../schema.ts'

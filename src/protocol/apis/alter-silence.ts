@@ -1,7 +1,4 @@
-/**
- * Silences alerts cluster-wide, or replaces or ends a silence. Requires the Alter permission on the cluster, and
- * feature level 12.
- */
+/** Silences alerts cluster-wide, or replaces or ends a silence. Requires the Alter permission on the cluster. */
 import { silenceFields } from '../alerts.ts'
 import { defineApi } from '../api.ts'
 import { responseHead } from '../common-fields.ts'

@@ -1,19 +1,19 @@
 /**
- * Reads committed batches as the log stores them, from `offset` towards `end`. It needs feature level 14. If `cutId` is
- * 0, the broker must lead the partition. Otherwise its replica must have a marked hold for that cut.
+ * Reads committed batches as the log stores them, from `offset` towards `end`. If `cutId` is 0, the broker must lead
+ * the partition. Otherwise its replica must have a marked hold for that cut.
  *
  * The response also describes the log. `previousTerm` is the term before `offset`, or -1. `data` is empty if the range
  * is empty or begins outside the log.
  *
  * With `isSnapshot`, it reads the hold's snapshot instead: `offset` counts bytes, and `bytes` is the whole size.
  *
- * Since version 0.4.0, any replica serves a read with `fromFollower`. `cleanTo` says how far it may be compacting its
- * log, and `schedules` counts a leader's schedules, or is -1 if that is unknown.
+ * Any replica serves a read with `fromFollower`. `cleanTo` says how far it may be compacting its log, and `schedules`
+ * counts a leader's schedules, or is -1 if that is unknown.
  *
- * Since version 0.5.0, `hasHistory` says that only the archive has the partition's oldest messages. Reads within a cut
- * are then refused without `knowsArchive`, because the backup would lack those. With `isHistory`, `archive` names the
- * store, and `data` is MessagePack `{generation, start, end, rows}`, with up to 500 extents that end above `offset`.
- * Since version 0.6.0, they include those below the request's `end` whose messages the log still has.
+ * `hasHistory` says that only the archive has the partition's oldest messages. Reads within a cut are then refused
+ * without `knowsArchive`, because the backup would lack those. With `isHistory`, `archive` names the store, and `data`
+ * is MessagePack `{generation, start, end, rows}`, with up to 500 extents that end above `offset`. They include those
+ * below the request's `end` whose messages the log still has.
  */
 import { defineApi } from '../api.ts'
 import { responseHead } from '../common-fields.ts'

@@ -1,18 +1,17 @@
 /**
- * Performs one step of a backup's cut. It needs feature level 14. The client chooses `cutId` at random.
+ * Performs one step of a backup's cut. The client chooses `cutId` at random.
  *
  * The step `describe` fills in `cluster` from the current metadata. Unless `cutId` is 0, the broker also holds a
- * snapshot of that metadata, and returns its bounds as the only partition. `wallMs` is the broker's time, or 0 before
- * version 0.4.0. `incarnation` is 0, except from brokers of versions 0.4.0 to 0.6.0: commands of those versions would
- * take the same number as proof of the same history.
+ * snapshot of that metadata, and returns its bounds as the only partition. `wallMs` is the broker's time. `incarnation`
+ * is always 0, because commands before 0.7.0 would take the same number as proof of the same history.
  *
  * The steps `hold`, `mark`, `resume`, `confirm`, `renew` and `release` go to this broker's replicas of `partitions`,
  * whose results come in the same order. The zero topic id stands for the metadata. RESOURCE_NOT_FOUND means that the
  * replica has no hold for the cut.
  *
- * From feature level 17 on, the step `survey` describes each log as BackupRead would, with or without a cut. It adds
- * the last term, the SHA-256 of the hold's snapshot, and the end and a hash of the archived history, if there are any.
- * `lastCrc` is the checksum of the last batch, or -1 if the broker does not have it in memory or is older than 0.7.0.
+ * The step `survey` describes each log as BackupRead would, with or without a cut. It adds the last term, the SHA-256
+ * of the hold's snapshot, and the end and a hash of the archived history, if there are any. `lastCrc` is the checksum
+ * of the last batch, or -1 if the broker does not have it in memory.
  */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, int64, string, struct, uuid } from '../schema.ts'

@@ -30,7 +30,7 @@ export const describeBroker = defineApi({
       fallback: string(),
       description: string()
     }).or([]),
-    /** The values of the gauges `ringmq_memory_*`. Brokers before 0.6.0 leave them out. */
+    /** The values of the gauges `ringmq_memory_*`. */
     memory: struct({
       limitBytes: int64(),
       budgetBytes: int64(),

@@ -1,7 +1,7 @@
 /**
  * Returns the folders and sizes of a broker's replicas. A null `topics` requests all of them. Version 4 adds the size
- * of the disk. `withArchive` is RingMQ's own, and asks for the `archive` of each tiered partition. Since version
- * 0.6.0, a `checkStep` asks for its `check`, and for the place of the archive; see `checkSteps` in domain/archive.ts.
+ * of the disk. `withArchive` is RingMQ's own, and asks for the `archive` of each tiered partition. A `checkStep` asks
+ * for its `check`, and for the place of the archive; see `checkSteps` in domain/archive.ts.
  */
 import { defineApi } from '../api.ts'
 import { partitionsByTopic } from '../common-fields.ts'

@@ -1,6 +1,6 @@
 /**
- * Lists the quotas for names with their use, from feature level 18 on. A caller sees those whose shortest name it may
- * describe as a topic or a tube, or all with Describe on the cluster.
+ * Lists the quotas for names with their use. A caller sees those whose shortest name it may describe as a topic or a
+ * tube, or all with Describe on the cluster.
  */
 import { defineApi } from '../api.ts'
 import { responseHead } from '../common-fields.ts'

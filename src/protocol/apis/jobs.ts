@@ -25,7 +25,7 @@ const flowStates: readonly string[] = ['blocked', 'failed', 'done']
 /**
  * Puts jobs into tubes atomically. The broker responds when they are committed.
  *
- * Version 1 adds fairness keys, stored results and flows (parent and child jobs), and needs feature level 13.
+ * Version 1 adds fairness keys, stored results and flows (parent and child jobs).
  */
 export const jobPut = defineApi({
   key: 10040,
@@ -54,7 +54,7 @@ export const jobPut = defineApi({
       parent: int32().since(1).or(-1).needs(results),
       /** What happens if a child job is buried: by default its parent fails, and with `run` it runs anyway. */
       onChildFailure: oneOf(childFailurePolicies, orNull).since(1).or(undefined).needs(results),
-      /** The producer's trace context, in up to 1 KiB. A broker that cannot keep it ignores it. */
+      /** The producer's trace context, in up to 1 KiB. */
       trace: string().tagged(0),
       /** Replaces the tube's waiting job that has the same debounce id. Up to 255 bytes. */
       debounceId: string().since(1).tagged(1).needs(control),
@@ -64,7 +64,7 @@ export const jobPut = defineApi({
     retry: retryToken.tagged(0),
     /**
      * The `sequence` of the sender's previous put, if that has no response yet. Unless the leader has accepted that
-     * put, it rejects this one with OUT_OF_ORDER_SEQUENCE_NUMBER. Older brokers ignore this field.
+     * put, it rejects this one with OUT_OF_ORDER_SEQUENCE_NUMBER.
      */
     follows: int64().tagged(1),
     /** Whether a job's handler puts these jobs, which a broker then accepts although it is short of memory. */
@@ -119,7 +119,7 @@ export const jobReserve = defineApi({
 /**
  * Deletes, releases, kicks, buries or touches jobs. The broker responds when the change is committed.
  *
- * Version 1 adds results and progress, and needs feature level 13.
+ * Version 1 adds results and progress.
  */
 export const jobFinish = defineApi({
   key: 10042,
@@ -139,13 +139,13 @@ export const jobFinish = defineApi({
       priority: int64().or(-1),
       /** The result of a deleted job, up to 64 KiB, or the progress of a touched one, up to 1 KiB. */
       value: byteString().nullable().since(1).needs(results),
-      /** Whether a released job's reservation is not counted as an attempt. It is ignored below feature level 8. */
+      /** Whether a released job's reservation is not counted as an attempt. */
       postpone: bool().tagged(0),
       /** Why the worker releases or buries the job. The leader keeps its first 256 bytes. */
       error: string().or('').tagged(1),
       /** Whether the worker has a result that it cannot send. */
       resultDropped: bool().since(1).tagged(2).needs(results),
-      /** The stack trace of `error`. From feature level 14 on, the leader keeps its first 4 KiB. */
+      /** The stack trace of `error`. The leader keeps its first 4 KiB. */
       stack: string().tagged(3),
       /**
        * The worker finished after its reservation had ended. The deletion then counts as a successful run, even though
@@ -153,13 +153,13 @@ export const jobFinish = defineApi({
        */
       isLate: bool().tagged(4),
       retry: retryToken.tagged(5),
-      /** No handler has got the released or buried job, so it does not use the tube's rate. Older brokers ignore it. */
+      /** No handler has got the released or buried job, so it does not use the tube's rate. */
       isUnstarted: bool().tagged(6),
-      /** The state that the job must have, if any. `blocked` includes `failed`. Older brokers ignore it. */
+      /** The state that the job must have, if any. `blocked` includes `failed`. */
       from: oneOf([undefined, ...jobStates], { ...orNull, first: -1 }).tagged(7),
       /** Whether the released job holds its fairness key for as long as it is delayed. */
       holdKey: bool().tagged(9).needs(jobNeeds.holdKey),
-      /** With `postpone`, the job's new count of postponements, or 0. It is ignored below feature level 17. */
+      /** With `postpone`, the job's new count of postponements, or 0. */
       postponements: int32().tagged(10)
     })
   },
@@ -171,7 +171,7 @@ export const jobFinish = defineApi({
       isDone: bool(),
       /** True for a retry: an earlier request with the same token has already made this change. */
       isRepeated: bool().or(false),
-      /** From feature level 16 on, true if a release has cancelled the job, which then does not run again. */
+      /** True if a release has cancelled the job, which then does not run again. */
       isCancelled: bool().tagged(0)
     }).or([])
   }
@@ -277,11 +277,11 @@ export const jobTubes = defineApi({
     isEndless: bool().tagged(0).needs(control),
     /** Lets the broker recognize a retry of this request. It is used only when pausing. */
     retry: retryToken.tagged(1),
-    /** If true, `kick` leaves delayed jobs alone even when no job is buried. Older brokers ignore this field. */
+    /** If true, `kick` leaves delayed jobs alone even when no job is buried. */
     buriedOnly: bool().tagged(2),
-    /** Lists only the names after `after` that contain `search`, in upper or lower case. Older brokers ignore it. */
+    /** Lists only the names after `after` that contain `search`, in upper or lower case. */
     page: struct({ after: string(), search: string() }).nullable().tagged(3),
-    /** Lists the named tube even if only its totals are left. Older brokers ignore it. */
+    /** Lists the named tube even if only its totals are left. */
     withEmptied: bool().tagged(4)
   },
   response: {
@@ -327,9 +327,9 @@ export const jobTubes = defineApi({
       keysAtLimit: int32().tagged(6),
       /** The tube's busiest fairness keys, at most 10. They are sent only if the request names the tube. */
       busiestKeys: array({ key: string(), ready: int64(), reserved: int64() }).tagged(7),
-      /** The size of the jobs' bodies and results before compression, or -1 below feature level 17. */
+      /** The size of the jobs' bodies and results before compression. */
       bytes: int64().or(-1).tagged(8),
-      /** The part of `deleted` that workers have completed, or -1 below feature level 18. */
+      /** The part of `deleted` that workers have completed. */
       completed: int64().or(-1).tagged(9)
     }).or([]),
     /** The number of tubes that `limit` left out. */
@@ -383,7 +383,7 @@ export const jobLimits = defineApi({
     tube: string(),
     ...tubeLimits,
     retry: retryToken.tagged(1),
-    /** If not empty, only the limits with these names change. It is ignored below feature level 16. */
+    /** If not empty, only the limits with these names change. */
     only: array(string()).or([]).tagged(2).needs(jobNeeds.keyRate, names => names.includes('keyBurst')),
     ...keyRateLimits
   },

@@ -55,7 +55,7 @@ export const listConnections = defineApi({
       /** The time for which a quota still holds the client back. */
       throttleMs: int32()
     }).or([]),
-    /** The traffic of the last minute, including closed connections. Brokers before 0.6.0 leave it out. */
+    /** The traffic of the last minute, including closed connections. */
     traffic: struct({ users: sources, clients: sources, hosts: sources }).nullable().tagged(0)
   }
 })

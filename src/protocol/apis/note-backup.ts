@@ -1,8 +1,8 @@
 /**
  * Tells the cluster that a backup has finished, so that it can show its newest backup and alert when that is old. A
- * repeated request, or one for an older backup, succeeds and changes nothing. It needs feature level 14.
+ * repeated request, or one for an older backup, succeeds and changes nothing.
  *
- * From level 15 on, the cluster also keeps a note for the store in `place`, instead of the notes that it `replaces`.
+ * The cluster also keeps a note for the store in `place`, instead of the notes that it `replaces`.
  */
 import { defineApi } from '../api.ts'
 import { responseHead } from '../common-fields.ts'

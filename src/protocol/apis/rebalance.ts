@@ -2,7 +2,7 @@
  * Adds up to 1,000 moves to the plan that the controller works through, throttles the plan, or cancels it. A request
  * without a change only describes it. `bytesPerSecond` is 0 for no throttle, or -1 to keep the present one.
  * `limitsVoters` reduces the metadata's voters to `controller_voters`. The response describes the plan as it was before
- * the request, with its moves if `listsMoves` is set. The request may be repeated. It needs feature level 15.
+ * the request, with its moves if `listsMoves` is set. The request may be repeated.
  */
 import { defineApi } from '../api.ts'
 import { responseHead } from '../common-fields.ts'

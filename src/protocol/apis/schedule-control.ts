@@ -1,6 +1,6 @@
 /**
  * Shows a schedule with the message or job that it creates, or pauses, resumes or triggers it. The response has the
- * schedule, if it exists. All actions but `show` need feature level 14.
+ * schedule, if it exists.
  */
 import { defineApi } from '../api.ts'
 import { jobNeeds, retryToken } from '../jobs.ts'

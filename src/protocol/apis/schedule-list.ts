@@ -16,7 +16,7 @@ export const scheduleList = defineApi({
     tube: string().or(''),
     /** The tube of the previous page's last schedule, or empty. If null, schedules of one name stay on one page. */
     afterTube: string().nullable().or(null).tagged(0),
-    /** Narrows the page, and asks for `total`. Older brokers ignore it. */
+    /** Narrows the page, and asks for `total`. */
     page: struct({
       limit: int32(),
       /** The text that a name must contain, in upper or lower case. */

@@ -2,7 +2,7 @@
  * Creates or replaces a schedule, which stores a message or puts a job at each run. If its run times are unchanged, it
  * keeps its next run, so the request may be repeated. The response has the schedule, once it is committed.
  *
- * Version 1 adds flows and `keepFailedMs`, which need feature level 14.
+ * Version 1 adds flows and `keepFailedMs`.
  */
 import { defineApi } from '../api.ts'
 import { retryToken } from '../jobs.ts'

@@ -62,7 +62,7 @@ export const shareFetch = defineApi({
           omittedLapses: int16().tagged(10001),
           /** RingMQ's own: whether a member has postponed the records, which makes them retries. */
           wasPostponed: bool().tagged(10002),
-          /** RingMQ's own: how often. Brokers before 0.6.0 omit it. */
+          /** RingMQ's own: how often. */
           postponements: int32().tagged(10003)
         }).or([]),
         /** RingMQ's own, sent only after `handlers`: the limit on the group if the records are suspects, or else 0. */

@@ -14,7 +14,7 @@ export const skipShareRecord = defineApi({
     partition: int32(),
     /** With `retry`, -1 stands for any offset. */
     offset: int64(),
-    /** `hold`, `finish` or `cancel`. From version 0.6.0 on, `retry` ends the wait for a next attempt instead. */
+    /** `hold`, `finish` or `cancel`. `retry` ends the wait for a next attempt instead. */
     step: string(),
     /** Up to 31 random characters, which are the same in all steps of one skip. */
     skipId: string(),
