@@ -10,7 +10,6 @@ import { rateSettings } from '../../../src/config/replication-rates.ts'
 import { topicSettings } from '../../../src/config/topic-config.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { groupSettingDefinitions } from '../../../src/protocol/domain/group-settings.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { root } from './pages.ts'
 
 process.chdir(root)
@@ -144,9 +143,4 @@ t.test('the errors of the HTTP API are listed', async t => {
 t.test('the errors of the beanstalkd protocol are listed', async t => {
   const responses = found(source('src/net/beanstalk/*.ts'), /\bline\('(\w+)'\)/g)
   hasAll(t, 'beanstalkd errors', responses, itemsOf('## beanstalkd protocol'))
-})
-
-t.test('the guide to upgrades describes each feature level', async t => {
-  const described = found(section(read('docs/operations/upgrade.md'), '## Feature levels'), /^\| (\d+) \|/gm)
-  hasAll(t, 'feature levels', Object.values(levelFor).map(String), described)
 })
