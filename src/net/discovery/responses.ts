@@ -58,6 +58,9 @@ export function readJoinResponse (value: unknown): JoinResponse {
     // the name becomes free when the old session expires.
     if (errorCode === ErrorCode.DUPLICATE_RESOURCE) return { kind: 'taken', reason }
     if (errorCode === ErrorCode.BROKER_ID_NOT_REGISTERED) return { kind: 'removed', reason }
+    if (errorCode === ErrorCode.UNSUPPORTED_VERSION) {
+      return { kind: 'refused', reason: `${reason}: run the cluster's version here, or upgrade the cluster first` }
+    }
     return { kind: isRetriable(errorCode) ? 'later' : 'refused', reason }
   }
   return {
