@@ -1,5 +1,5 @@
 /** Acknowledged messages that the stored folders have only in the release's journals, as after a power loss. */
-import { globSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import type { Test } from 'tap'
 import type * as Format from '../../../src/storage/log/journal/journal-format.ts'
@@ -9,12 +9,24 @@ import { createTopic } from '../0.1.0-second/store.ts'
 import { type Checks, prefixes } from '../kit/copies.ts'
 import { importPackage, type Installation } from '../kit/installation.ts'
 
-/** The release calls a dirty marker a ticket. */
+/** Releases before 0.7.0 call a dirty marker a ticket. */
 interface ReleasedFormat extends Pick<typeof Format, 'journalPath' | 'saltOf'> {
   ticketsOf: typeof Format.dirtyMarkersOf
   recordsOf: (...args: Parameters<typeof Format.recordsOf>) => Iterable<{
     groups: Array<{ ticketNumber: number, position: number, bytes: number }>
   }>
+}
+
+async function formatOf (root: string): Promise<ReleasedFormat> {
+  const earlier = join(root, 'src/log/journal/journal-format.ts')
+  if (existsSync(earlier)) return await import(earlier)
+  const format: typeof Format = await import(join(root, 'src/storage/log/journal/journal-format.ts'))
+  return {
+    ...format,
+    ticketsOf: format.dirtyMarkersOf,
+    recordsOf: (...args) => format.recordsOf(...args).map(({ groups }) =>
+      ({ groups: groups.map(group => ({ ...group, ticketNumber: group.markerNumber })) }))
+  }
 }
 
 const partitions = [0, 1, 2, 3, 4, 5]
@@ -47,7 +59,7 @@ export async function killWhileJournaling (t: Test, brokers: Installation, root:
   for (let i = 0; i < 3; i++) await send()
   await Promise.all(cluster.nodes.map(async ({ index }) => await cluster.kill(index)))
 
-  const format = await import(join(root, 'src/log/journal/journal-format.ts')) as ReleasedFormat
+  const format = await formatOf(root)
   const erased = globSync(patterns).filter(ticket => eraseLastWrite(format, ticket))
   const replicas = Map.groupBy(erased, ticket => basename(dirname(ticket)))
   t.ok(replicas.values().some(({ length }) => length === cluster.nodes.length), 'a partition needs its journals')

@@ -88,7 +88,8 @@ export interface Reading<Handles> {
   /** Runs before the checks, while the brokers hold only what the release stored. */
   readonly first?: (t: Test, clients: Clients) => Promise<void>
   readonly atOnce: Checks<Handles>
-  readonly twoDaysLater: Checks<Handles>
+  /** Without these, the brokers do not start a second time. */
+  readonly twoDaysLater?: Checks<Handles>
   /** Further settings of the brokers. */
   readonly env?: Readonly<Record<string, string>>
 }
@@ -140,5 +141,6 @@ export async function checkCopies<Handles> (
     check(t, atOnce, clients)
   })
   await brokers.stop()
+  if (twoDaysLater === undefined) return
   await t.test('two days later', async t => check(t, twoDaysLater, await start(t, twoDaysMs + 60_000)))
 }
