@@ -1,0 +1,102 @@
+/**
+ * The programs and commands of the last release's guides and examples work with today's package, or the changelog says
+ * what to write instead. Today's tests already run those whose text is unchanged, so this runs only the others.
+ */
+import { execFile } from 'node:child_process'
+import { existsSync, globSync, readFileSync } from 'node:fs'
+import { basename, join, relative } from 'node:path'
+import { promisify } from 'node:util'
+import t, { Test } from 'tap'
+import { libraryVersion } from '../../../../src/base/host/copies.ts'
+import { openBroker } from '../../../broker/kit.ts'
+import { openRelease, withoutRelease } from '../../../trials/last-release.ts'
+import { withSources } from '../../examples/sources.ts'
+import { errorsInPages } from '../compile.ts'
+import { blocksOf, root } from '../pages.ts'
+import { followGuide, type GuideOptions } from './follow.ts'
+
+type Edits = Readonly<Record<string, string>>
+
+interface Break {
+  /** Words of its step under "Before you upgrade". */
+  readonly step: string
+  /** The step, applied to the file: its text, and what replaces that. */
+  readonly edits: Edits
+}
+
+// Each release empties these three lists, whose keys are paths in the last release.
+
+/** What fails with today's package. */
+const breaks: Readonly<Record<string, Break>> = {}
+
+/** The options of the changed pages that need any, as in the release's own tests. */
+const options: Readonly<Record<string, GuideOptions>> = {}
+
+/** What has changed but needs tools that this test lacks, such as Java, with the reason why it still works. */
+const judgedByHand: Readonly<Record<string, string>> = {}
+
+const guides = ['README.md', 'docs/tour.md', 'docs/guides/*.md', 'docs/security/*.md']
+const isPage = (path: string): boolean => path.endsWith('.md')
+const edited = (text: string, edits: Edits): string =>
+  Object.entries(edits).reduce((text, [old, current]) => text.replaceAll(old, () => current), text)
+
+/** The blocks of a page, or the text of an example. */
+function programsIn (path: string): string[] {
+  if (!existsSync(join(root, path))) return []
+  return isPage(path) ? blocksOf(path).map(({ code }) => code) : [readFileSync(join(root, path), 'utf8')]
+}
+
+/** Runs a test apart from this file's, so that its failure is only a result. */
+async function passes (check: (t: Test) => Promise<void>): Promise<boolean> {
+  const apart: Test = new Test({})
+  apart.resume()
+  await apart.test('check', check)
+  apart.end()
+  return apart.passing()
+}
+
+t.test("the last release's guides and examples", { skip: withoutRelease }, async t => {
+  const release = openRelease().root
+  const released = (path: string): string => relative(root, join(release, path))
+  const { expected } = await import(join(release, 'test/system/examples/outputs.ts')) as {
+    expected: Record<string, RegExp>
+  }
+
+  function isUnchanged (path: string, edits: Edits): boolean {
+    const today = programsIn(path)
+    return programsIn(released(path)).every(program => today.includes(edited(program, edits)))
+  }
+
+  async function checkPage (t: Test, path: string, edits: Edits): Promise<void> {
+    const programs = blocksOf(released(path), 'js', 'ts').map(block => ({ ...block, code: edited(block.code, edits) }))
+    if (programs.length > 0 && !t.equal(errorsInPages(t, [programs]), '', 'its programs compile')) return
+    await followGuide(t, released(path), { ...options[path], replace: { ...options[path]?.replace, ...edits } })
+  }
+
+  async function checkExample (t: Test, path: string, edits: Edits): Promise<void> {
+    const [name, output] = [basename(path), expected[relative('examples', path)]]
+    if (output === undefined) throw new Error(`${path} has changed, and cannot run here: judge it by hand`)
+    const cwd = t.testdir({ [name]: withSources(edited(programsIn(released(path))[0]!, edits)) })
+    const env = { ...process.env, NODE_OPTIONS: '', RINGMQ_BROKER: (await openBroker(t)).address }
+    t.match((await promisify(execFile)(process.execPath, [name], { cwd, env, timeout: 300_000 })).stdout, output)
+  }
+
+  const examples = globSync('examples/**/*.*', { cwd: release, exclude: ['**/package*.json'] })
+  const paths = [...globSync(guides, { cwd: release }), ...examples]
+  t.ok(paths.length > 50)
+  const changed = paths.filter(path => !isUnchanged(path, {}))
+  const listed = [breaks, options, judgedByHand].flatMap(Object.keys)
+  t.strictSame(listed.filter(path => !changed.includes(path)), [], 'the lists name only what has changed')
+
+  const changes = readFileSync(join(root, `docs/changes/${libraryVersion}.md`), 'utf8')
+  const steps = changes.split(/^## /m).find(section => section.startsWith('Before you upgrade'))!.replace(/\s+/g, ' ')
+  for (const path of changed) {
+    await t.test(path, async t => {
+      const [check, { step, edits = {} }] = [isPage(path) ? checkPage : checkExample, { ...breaks[path] }]
+      if (step !== undefined) t.ok(steps.includes(step), 'the changelog has its step')
+      if (path in judgedByHand) return t.pass(judgedByHand[path]!)
+      if (step !== undefined) t.notOk(await passes(async t => await check(t, path, {})), 'it fails without the step')
+      if (!isUnchanged(path, edits)) await check(t, path, edits)
+    })
+  }
+})
