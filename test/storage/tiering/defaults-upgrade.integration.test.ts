@@ -26,9 +26,11 @@ t.test('it gets both after the upgrade, and the default retention applies', { sk
     await using older = await startBroker({ dataDir, archiveStore, port: 0, threads: 1, loggingLevel: 'fatal' })
     await using client = new RingMQ({ brokers: older.address, timeout: '1m' })
     id = await createTiered(client, 'history')
-    for (const count of [1, 2]) {
+    const archived = async () => (await client.admin().getTopicStorage('history'))[0]!.archive?.archivedBytes ?? 0
+    // An object counts as archived only once its entry is in the log.
+    for (const bytes of [0, 250_000]) {
       await fill(client, 'history', 200)
-      await until(() => objectsIn(archiveStore).length >= count, 'the release has uploaded')
+      await until(async () => await archived() > bytes, 'the release has archived the closed segments')
     }
     start = Number(basename(objectsIn(archiveStore)[0]!).split('-')[1])
     await client.admin().deleteRecords('history', { 0: start })
