@@ -24,6 +24,8 @@ export interface ClusterOptions {
   }
   /** Of the checkout whose brokers these are; this one unless said. */
   readonly root?: string | undefined
+  /** The checkout that founds the cluster before its brokers start as said. Founders must have one version. */
+  readonly foundedBy?: string | undefined
   /** The executable of another Node.js than this one. */
   readonly node?: string | undefined
   /** Opens the connections through which the brokers are observed. */
@@ -59,7 +61,7 @@ export class BrokerNode {
 
 export class Cluster {
   readonly nodes: readonly BrokerNode[]
-  readonly #options: ClusterOptions
+  #options: ClusterOptions
   readonly #client: ClusterClient
   #isClosed = false
 
@@ -82,6 +84,7 @@ export class Cluster {
   static async start (options: ClusterOptions): Promise<Cluster> {
     const cluster = await Cluster.prepare(options)
     try {
+      if (options.foundedBy !== undefined) await cluster.found(options.foundedBy)
       await Promise.all(cluster.nodes.map(async ({ index }) => await cluster.start(index)))
       await cluster.isWhole()
       return cluster
@@ -89,6 +92,16 @@ export class Cluster {
       await cluster.close()
       throw cluster.withLogs(error)
     }
+  }
+
+  /** Has the brokers of another checkout found the cluster, and stops them. */
+  async found (root: string): Promise<void> {
+    const options = this.#options
+    this.#options = { ...options, each: () => ({ root }) }
+    await this.repair()
+    await this.isWhole()
+    await Promise.all(this.nodes.map(async ({ index }) => await this.stop(index)))
+    this.#options = options
   }
 
   get addresses (): string[] {

@@ -14,8 +14,9 @@ t.test('a copy stops beside its original of either version', { skip: withoutRele
   const [folder, network] = [t.testdir(), await openNetwork('plain', 2)]
   await using stack = new AsyncDisposableStack()
   stack.defer(async () => await network.close())
-  const each = (index: number) => index === 0 ? { root: openRelease().root } : {}
-  const cluster = await Cluster.start({ network, folder, flags, each })
+  const { root } = openRelease()
+  const each = (index: number) => index === 0 ? { root } : {}
+  const cluster = await Cluster.start({ network, folder, flags, each, foundedBy: root })
   stack.defer(async () => await cluster.close())
   for (const { index, name, dataDir, place } of cluster.nodes) {
     const copy = join(folder, `copy-${name}`)

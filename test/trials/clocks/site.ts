@@ -39,6 +39,7 @@ export class Site implements AsyncDisposable {
       folder,
       // The long election timeout keeps a pause of the machine from replacing a leader.
       flags: ['--threads', '2', '--raft-election-rtt', '60', ...flags],
+      foundedBy: roots[0],
       each: index => ({
         env: { NODE_OPTIONS: preload, CLOCK_FILE: file(index) },
         ...roots[index] !== undefined && { root: roots[index] }

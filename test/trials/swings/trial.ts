@@ -99,6 +99,7 @@ export async function runTrial (options: TrialOptions): Promise<Outcome> {
     network: await openNetwork('plain', 3),
     folder,
     flags: ['--threads', String(options.threads), '--jobs-port', '0', ...options.flags ?? []],
+    foundedBy: earlierRoot,
     each: index => earlierRoot !== undefined && index === 2 ? { root: earlierRoot } : { env }
   })
   stack.defer(async () => await cluster.close())

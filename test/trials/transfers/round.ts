@@ -5,7 +5,7 @@ import { commandLine, prepareCluster, startAll, succeeding, untilHealthy } from 
 import { sleep } from '../../support/cluster-client.ts'
 
 export interface Plan {
-  /** The checkout of each broker. */
+  /** The checkout of each broker. The last is the oldest. */
   readonly roots: readonly string[]
   readonly level: number
   readonly transfers: number
@@ -28,6 +28,7 @@ const pauseMs = 5
 export async function playRound (t: Test, plan: Plan): Promise<Record<'transfers' | 'restarts', Outcome>> {
   const cluster = await prepareCluster(t, 3, { each: index => ({ root: plan.roots[index]! }) })
   const statusOf = async (address: string) => await (await fetch(`http://${address}/cluster/status`)).json()
+  if (new Set(plan.roots).size > 1) await cluster.found(plan.roots.at(-1)!)
   await startAll(cluster)
   await untilHealthy(cluster, statusOf, plan.level)
   const client = new RingMQ({ brokers: cluster.addresses, timeout: '60s' })
