@@ -8,8 +8,8 @@ import { type RunOptions, type RunResult, runTests } from './run.ts'
 const filesMax = { excused: 3, repeated: 5 }
 const passesNeeded = 2
 
-/** The tests of settings and tools. Every other file may have seen a lost, duplicated or reordered message. */
-const excusablePaths = /(^|\/)test\/(config|system\/(scripts|docs\/site))\//
+/** The tests of utilities, settings, screens and tools. Any other may have seen a lost or duplicated message. */
+const excusablePaths = /(^|\/)test\/(base|config|system\/(browser|scripts|docs\/site))\//
 /** A broker that a test has killed is not noted as crashed, but its clients notice. */
 const brokerGone = /ECONNREFUSED|SIG(KILL|SEGV|ABRT)|AssertionError|crash/
 
