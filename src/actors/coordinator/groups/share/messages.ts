@@ -3,114 +3,168 @@
  * one partition. The partition's leader opens, saves and checks it through `ask-leader`, with the place `{ groupId }`.
  * After `undeliverable` the outcome is unknown, and the leader may repeat its request.
  */
+import {
+  type Guarded,
+  integerOf,
+  isBoolean,
+  isBytes,
+  isCount,
+  isText,
+  isTextOrNull,
+  listOf,
+  objectOf,
+  oneOf,
+  optional,
+  type Shape,
+  shapeOf
+} from '../../../../base/encoding/guards.ts'
 import type { TopicId } from '../../../../base/ids.ts'
 import type { GroupSettingValues, ShareSettings } from '../../../../protocol/domain/group-settings.ts'
-import type { Reply, Request } from '../../../../runtime/actor.ts'
+import { type Declared, isErrorCode, isTopicId, reply, request } from '../../../../replication/replica/declared.ts'
+import type { Reply, ReplyTo, Request } from '../../../../runtime/actor.ts'
 
-export interface ShareStateKey {
-  readonly groupId: string
-  readonly topicId: TopicId
-  readonly partition: number
-}
+/** Longer lists are rejected, because no broker ever sends this many elements. */
+const listMax = 100_000
+const isPositive = integerOf(1)
+const isIds = listOf(isText, listMax)
+const isValues = (value: unknown): value is GroupSettingValues =>
+  typeof value === 'object' && value !== null && Object.values(value).every(isText)
+const isSettings = objectOf<ShareSettings>({
+  lockMs: isPositive,
+  deliveryLimit: isCount,
+  locksMax: isPositive,
+  start: oneOf('earliest', 'latest'),
+  committedOnly: isBoolean,
+  canRenew: isBoolean,
+  isOrdered: isBoolean,
+  inheritsLocks: isBoolean,
+  backoffMs: isCount
+})
+
+export type ShareStateKey = Shape<typeof stateKey>
+const stateKey = { groupId: isText, topicId: isTopicId, partition: integerOf(0, 2 ** 31 - 1) }
 
 /** What a leader has seen since its last report. The coordinator logs none of it. */
-export interface LeaderReport {
+export type LeaderReport = Guarded<typeof isLeaderReport>
+const isLeaderReport = shapeOf({
   /** The members that have fetched. */
-  readonly fetchers: readonly string[]
+  fetchers: isIds,
   /** The number of unfinished offsets that were deleted. */
-  readonly lostCount: number
-}
+  lostCount: isCount
+})
 
-interface LeaderRequest extends Request, ShareStateKey {
-  readonly holders?: HolderReport | undefined
-  readonly report?: LeaderReport | undefined
-}
-
-export interface HolderReport {
+export type HolderReport = Guarded<typeof isHolderReport>
+const isHolderReport = shapeOf({
   /** The members that hold a lock beyond its first duration. */
-  readonly overdue: readonly string[]
+  overdue: isIds,
   /** The members with buffering clients that have renewed a lock since the last report. */
-  readonly renewing: readonly string[]
-}
+  renewing: isIds
+})
 
-export interface HolderFacts {
+const fromLeader = { ...stateKey, holders: optional(isHolderReport), report: optional(isLeaderReport) }
+
+export type HolderFacts = Guarded<typeof isHolderFacts>
+const isHolderFacts = shapeOf({
   /** The largest number of leaders in an assignment that contains the partition. */
-  readonly leaders: number
+  leaders: isPositive,
   /** The overdue holders that are no members of the group. */
-  readonly gone: readonly string[]
+  gone: isIds,
   /** The overdue holders that have renewed a lock in any partition within the last lock duration. */
-  readonly renewing: readonly string[]
-}
+  renewing: isIds
+})
 
 /** The fields of every reply to a leader. Only `errorCode` is meaningful unless it is 0. */
-export interface ShareStatus {
+export type ShareStatus = Shape<typeof status>
+const status = {
   /**
    * - FENCED_STATE_EPOCH: the state was opened again, reset or deleted. The leader must drop its copy and open again.
    * - GROUP_ID_NOT_FOUND, for an open: no member of a share group with this id subscribes to the topic.
    * - COORDINATOR_NOT_AVAILABLE: the coordinator has no capacity for a new or larger state. The leader retries later.
    */
-  readonly errorCode: number
-  readonly settings: ShareSettings
+  errorCode: isErrorCode,
+  settings: isSettings,
   /** The number of members to which the partition is assigned. It may be 0. */
-  readonly members: number
+  members: isCount,
   /** Whether the coordinator's share states are at their byte limit, so that the leader must keep this one small. */
-  readonly isFull: boolean
+  isFull: isBoolean,
   /** Present if the request has `holders` and the group is ordered. */
-  readonly holders?: HolderFacts | undefined
+  holders: optional(isHolderFacts)
 }
 
-/** Starts a new state epoch, which fences the saves of all earlier ones. */
-export interface OpenShareState extends LeaderRequest {
-  readonly kind: 'open-share-state'
-  /** Whether a stored offset in the partition is enough, although no member subscribes to the topic. */
-  readonly needsNoMember?: boolean | undefined
-}
-
-export interface ShareStateOpened extends Reply, ShareStatus {
-  readonly kind: 'share-state-opened'
-  /** A positive safe integer, which may exceed 32 bits. */
-  readonly stateEpoch: number
-  /**
-   * The first unfinished offset, or -1 if the leader must choose it by `settings.start`. It may lie outside the log: an
-   * administrator can set any offset, and a partition that is newer than the group's subscription starts at 0.
-   */
-  readonly startOffset: number
-  /** The last whole state that was saved. It is empty if there is none, as after a reset. */
-  readonly whole: Uint8Array
-  /** The changes that were last saved on top of `whole`. It is empty if there are none. */
-  readonly changes: Uint8Array
-}
-
-export interface ShareSave {
-  readonly stateEpoch: number
+export type ShareSave = Shape<typeof save>
+const save = {
+  stateEpoch: isPositive,
   /** Starts at 1 in each epoch, and rises with each save. A repeated save keeps its number. */
-  readonly sequence: number
+  sequence: isPositive,
   /**
    * The sequence number of the whole state on which `bytes` builds, or `sequence` itself if `bytes` is a whole state.
    * Changes to any but the coordinator's newest whole state of this epoch are fenced.
    */
-  readonly wholeSequence: number
-  readonly startOffset: number
+  wholeSequence: isPositive,
+  startOffset: isCount,
   /** The number of finished offsets above `startOffset`, which do not count as lag. */
-  readonly finishedCount: number
+  finishedCount: isCount,
   /** The coordinator stores these bytes as they are. The sender must never change them. */
-  readonly bytes: Uint8Array
+  bytes: isBytes
 }
 
-/** Saves a state. The reply is {@link ShareStateChecked}, once this save or a later one is committed. */
-export interface SaveShareState extends LeaderRequest, ShareSave {
-  readonly kind: 'save-share-state'
+const shareStateOpened = reply('share-state-opened', {
+  ...status,
+  /** A positive safe integer, which may exceed 32 bits. */
+  stateEpoch: isCount,
+  /**
+   * The first unfinished offset, or -1 if the leader must choose it by `settings.start`. It may lie outside the log: an
+   * administrator can set any offset, and a partition that is newer than the group's subscription starts at 0.
+   */
+  startOffset: integerOf(-1),
+  /** The last whole state that was saved. It is empty if there is none, as after a reset. */
+  whole: isBytes,
+  /** The changes that were last saved on top of `whole`. It is empty if there are none. */
+  changes: isBytes
+})
+const shareStateChecked = reply('share-state-checked', status)
+const groupAltered = reply('group-altered', { errorCode: isErrorCode, errorMessage: isTextOrNull })
+
+export const remoteShareStateRequests = {
+  /** Starts a new state epoch, which fences the saves of all earlier ones. */
+  'open-share-state': request(shareStateOpened, {
+    ...fromLeader,
+    /** Whether a stored offset in the partition is enough, although no member subscribes to the topic. */
+    needsNoMember: optional(isBoolean)
+  }),
+  /** Saves a state. The reply is sent once this save or a later one is committed. */
+  'save-share-state': request(shareStateChecked, { ...fromLeader, ...save }),
+  /** Asks whether an epoch is still current. It writes nothing, so a deposed coordinator may give a stale reply. */
+  'check-share-state': request(shareStateChecked, { ...fromLeader, stateEpoch: isPositive })
 }
 
-/** Asks whether an epoch is still current. It writes nothing, so a deposed coordinator may give a stale reply. */
-export interface CheckShareState extends LeaderRequest {
-  readonly kind: 'check-share-state'
-  readonly stateEpoch: number
+export type ShareStateRequest = Declared<typeof remoteShareStateRequests>
+export type OpenShareState = Declared<typeof remoteShareStateRequests, 'open-share-state'>
+export type ShareStateOpened = ReplyTo<OpenShareState>
+export type SaveShareState = Declared<typeof remoteShareStateRequests, 'save-share-state'>
+export type CheckShareState = Declared<typeof remoteShareStateRequests, 'check-share-state'>
+export type ShareStateChecked = ReplyTo<CheckShareState>
+
+export const remoteSettingsRequests = {
+  'alter-group-settings': request(groupAltered, {
+    groupId: isText,
+    /** A null value restores the default. */
+    changes: listOf(shapeOf({ name: isText, value: isTextOrNull }), listMax),
+    /** Whether the settings that `changes` omits return to their defaults. */
+    replaces: isBoolean,
+    validateOnly: isBoolean
+  }),
+  'describe-group-settings': request(reply('group-settings-described', { values: isValues }), { groupId: isText }),
+  /** Lists the ids of the groups that have settings, whether or not these groups exist. */
+  'list-group-settings': request(reply('group-settings-listed', { groupIds: isIds }), {})
 }
 
-export interface ShareStateChecked extends Reply, ShareStatus {
-  readonly kind: 'share-state-checked'
-}
+export type AlterGroupSettings = Declared<typeof remoteSettingsRequests, 'alter-group-settings'>
+export type GroupAltered = ReplyTo<AlterGroupSettings>
+export type DescribeGroupSettings = Declared<typeof remoteSettingsRequests, 'describe-group-settings'>
+export type GroupSettingsDescribed = ReplyTo<DescribeGroupSettings>
+export type ListGroupSettings = Declared<typeof remoteSettingsRequests, 'list-group-settings'>
+export type GroupSettingsListed = ReplyTo<ListGroupSettings>
 
 export interface DescribeShareOffsets extends Request {
   readonly kind: 'describe-share-offsets'
@@ -155,44 +209,6 @@ export interface DeleteShareOffsets extends Request {
   readonly topicIds: readonly TopicId[]
 }
 
-export interface AlterGroupSettings extends Request {
-  readonly kind: 'alter-group-settings'
-  readonly groupId: string
-  /** A null value restores the default. */
-  readonly changes: ReadonlyArray<{ readonly name: string, readonly value: string | null }>
-  /** Whether the settings that `changes` omits return to their defaults. */
-  readonly replaces: boolean
-  readonly validateOnly: boolean
-}
-
-/** The reply to a {@link GroupAlteration}. */
-export interface GroupAltered extends Reply {
-  readonly kind: 'group-altered'
-  readonly errorCode: number
-  readonly errorMessage: string | null
-}
-
-export interface DescribeGroupSettings extends Request {
-  readonly kind: 'describe-group-settings'
-  readonly groupId: string
-}
-
-export interface GroupSettingsDescribed extends Reply {
-  readonly kind: 'group-settings-described'
-  readonly values: GroupSettingValues
-}
-
-/** Lists the ids of the groups that have settings, whether or not these groups exist. */
-export interface ListGroupSettings extends Request {
-  readonly kind: 'list-group-settings'
-}
-
-export interface GroupSettingsListed extends Reply {
-  readonly kind: 'group-settings-listed'
-  readonly groupIds: readonly string[]
-}
-
-export type ShareStateRequest = OpenShareState | SaveShareState | CheckShareState
 export type GroupAlteration = ResetShareOffsets | DeleteShareOffsets | AlterGroupSettings
 export type ShareReply = ShareFinishedCounted | ShareStateOpened | ShareStateChecked | GroupAltered | GroupQueried
 export type GroupQueried = ShareOffsetsDescribed | GroupSettingsDescribed | GroupSettingsListed
