@@ -30,7 +30,7 @@ export interface TopicRequest {
 }
 
 /** The reply is {@link TopicsCreated}, sent once every new partition has a leader, or after `timeoutMs`. */
-export interface CreateTopics extends Request {
+export interface CreateTopics extends Request<TopicsCreated> {
   readonly kind: 'create-topics'
   readonly topics: readonly TopicRequest[]
   readonly validateOnly: boolean
@@ -51,14 +51,14 @@ export interface TopicsCreated extends Reply {
 }
 
 /** Creates an internal topic unless it exists. The reply is {@link TopicsCreated}, as for {@link CreateTopics}. */
-export interface CreateInternalTopic extends Request {
+export interface CreateInternalTopic extends Request<TopicsCreated> {
   readonly kind: 'create-internal-topic'
   readonly name: string
   readonly timeoutMs: number
 }
 
 /** The reply is {@link TopicsDeleted}, sent once the deletion is durable. The files are removed later. */
-export interface DeleteTopics extends Request {
+export interface DeleteTopics extends Request<TopicsDeleted> {
   readonly kind: 'delete-topics'
   /** Each topic is identified by its name or its id. */
   readonly topics: ReadonlyArray<{ readonly name: string | null, readonly id: TopicId | null }>
@@ -70,7 +70,7 @@ export interface TopicsDeleted extends Reply {
 }
 
 /** The reply is {@link ProducerIdAllocated}, with an id that was never allocated before. */
-export interface AllocateProducerId extends Request {
+export interface AllocateProducerId extends Request<ProducerIdAllocated> {
   readonly kind: 'allocate-producer-id'
   /** Asks for this many consecutive ids, of which the reply names the first. */
   readonly count?: number
@@ -84,9 +84,9 @@ export interface ProducerIdAllocated extends Reply {
 
 /**
  * Assigns each of these slots (hash buckets of message groups) to a partition, where it stays until the topic's slots
- * are released for redistribution. The reply is {@link SlotsAssigned}.
+ * are released for redistribution.
  */
-export interface AssignSlots extends Request {
+export interface AssignSlots extends Request<SlotsAssigned> {
   readonly kind: 'assign-slots'
   readonly topicId: TopicId
   /** The slots to assign. An empty list assigns nothing, and returns the partition of every slot of the topic. */
@@ -108,9 +108,9 @@ export interface SlotsAssigned extends Reply, Outcome {
 
 /**
  * Begins or finishes a release, which unassigns a topic's slots (hash buckets of message groups) so that they can be
- * spread over the partitions anew. The reply is {@link SlotsReleased}.
+ * spread over the partitions anew.
  */
-export interface ReleaseSlots extends Request {
+export interface ReleaseSlots extends Request<SlotsReleased> {
   readonly kind: 'release-slots'
   readonly topicId: TopicId
   /** To finish freeing the slots, pass the `generation` from the reply to the first request. Omit it to begin. */
@@ -138,7 +138,7 @@ export interface PartitionsRequest {
 }
 
 /** The reply is {@link PartitionsCreated}, sent once every new partition has a leader, or after `timeoutMs`. */
-export interface CreatePartitions extends Request {
+export interface CreatePartitions extends Request<PartitionsCreated> {
   readonly kind: 'create-partitions'
   readonly topics: readonly PartitionsRequest[]
   readonly validateOnly: boolean
@@ -175,7 +175,7 @@ export interface BrokerConfigRequest extends Omit<ConfigRequest, 'topic'> {
 }
 
 /** The reply is {@link ConfigsAltered}, sent once the change is durable. Partitions apply it asynchronously. */
-export interface AlterConfigs extends Request {
+export interface AlterConfigs extends Request<ConfigsAltered> {
   readonly kind: 'alter-configs'
   readonly topics: readonly ConfigRequest[]
   /** The changes to broker settings. */
@@ -190,7 +190,7 @@ export interface ConfigsAltered extends Reply {
 }
 
 /** Changes users, ACLs or quotas. {@link SecurityAltered} is the reply, once durable. */
-export interface AlterSecurity extends Request {
+export interface AlterSecurity extends Request<SecurityAltered> {
   readonly kind: 'alter-security'
   /** The principal of the client. */
   readonly author: string
@@ -219,7 +219,7 @@ export interface PartitionResult extends Outcome {
  * The reply is {@link ReassignmentsAltered}, sent once the requested assignment is durable, without waiting for the
  * replicas to move. {@link ListReassignments} shows the progress.
  */
-export interface AlterReassignments extends Request {
+export interface AlterReassignments extends Request<ReassignmentsAltered> {
   readonly kind: 'alter-reassignments'
   /** `replicas` lists the desired replicas, preferred leader first. Null cancels a reassignment in progress. */
   readonly partitions: ReadonlyArray<
@@ -235,8 +235,7 @@ export interface ReassignmentsAltered extends Reply, Outcome {
   readonly results: readonly PartitionResult[]
 }
 
-/** The reply is {@link ReassignmentsListed}. */
-export interface ListReassignments extends Request {
+export interface ListReassignments extends Request<ReassignmentsListed> {
   readonly kind: 'list-reassignments'
   /** The partitions to list, or null for all. */
   readonly partitions: ReadonlyArray<{ readonly topic: string, readonly partition: number }> | null
@@ -259,7 +258,7 @@ export interface ReassignmentsListed extends Reply, Outcome {
 }
 
 /** The reply is {@link ElectionsHeld}, sent once the new leaders have taken over, or after `timeoutMs`. */
-export interface ElectLeaders extends Request {
+export interface ElectLeaders extends Request<ElectionsHeld> {
   readonly kind: 'elect-leaders'
   /** False requests an unclean election, which is rejected because it would lose acknowledged writes. */
   readonly preferred: boolean
@@ -278,18 +277,15 @@ export interface ElectionsHeld extends Reply, Outcome {
  * Transfers leadership to in-sync replicas. The reply is {@link ElectionsHeld}, sent once they lead, or after
  * `timeoutMs`.
  */
-export interface TransferLeaders extends Request {
+export interface TransferLeaders extends Request<ElectionsHeld> {
   readonly kind: 'transfer-leaders'
   /** If `to` is {@link noNode}, the controller chooses the new leader. */
   readonly partitions: ReadonlyArray<{ readonly topic: string, readonly partition: number, readonly to: NodeId }>
   readonly timeoutMs: number
 }
 
-/**
- * Moves all replicas off a broker, and assigns it no new ones. Repeat the request to see the progress. The reply is
- * {@link BrokerDrained}.
- */
-export interface DrainBroker extends Request {
+/** Moves all replicas off a broker, and assigns it no new ones. Repeat the request to see the progress. */
+export interface DrainBroker extends Request<BrokerDrained> {
   readonly kind: 'drain-broker'
   readonly nodeId: NodeId
   /** True starts moving replicas off the broker. False stops that, and the broker may get new partitions again. */
@@ -302,8 +298,8 @@ export interface BrokerDrained extends Reply, Outcome {
   readonly partitionsLeft: number
 }
 
-/** Unregisters a broker that is drained and stopped. The reply is {@link BrokerRemoved}. */
-export interface RemoveBroker extends Request {
+/** Unregisters a broker that is drained and stopped. */
+export interface RemoveBroker extends Request<BrokerRemoved> {
   readonly kind: 'remove-broker'
   readonly nodeId: NodeId
 }
@@ -312,8 +308,8 @@ export interface BrokerRemoved extends Reply, Outcome {
   readonly kind: 'broker-removed'
 }
 
-/** Lets the removed broker with this id or name join again. The reply is {@link AdmissionDecided}. */
-export interface AdmitBroker extends Request {
+/** Lets the removed broker with this id or name join again. */
+export interface AdmitBroker extends Request<AdmissionDecided> {
   readonly kind: 'admit-broker'
   readonly nodeId: NodeId
   readonly name: string | null
@@ -325,8 +321,8 @@ export interface AdmissionDecided extends Reply, Outcome {
   readonly nodeId: NodeId
 }
 
-/** Raises the cluster's feature level; see docs/internals/controller.md. The reply is {@link FeatureReply}. */
-export interface FinalizeFeature extends Request {
+/** Raises the cluster's feature level; see docs/internals/controller.md. */
+export interface FinalizeFeature extends Request<FeatureReply> {
   readonly kind: 'finalize-feature'
   readonly level: number
   readonly validateOnly: boolean
@@ -338,11 +334,8 @@ export interface FeatureReply extends Reply, Outcome {
   readonly level: number
 }
 
-/**
- * Describes the metadata group and the brokers, as the active controller sees them. The reply is
- * {@link QuorumDescribed}.
- */
-export interface DescribeQuorum extends Request {
+/** Describes the metadata group and the brokers, as the active controller sees them. */
+export interface DescribeQuorum extends Request<QuorumDescribed> {
   readonly kind: 'describe-quorum'
 }
 
@@ -390,9 +383,9 @@ export interface QuorumDescribed extends Reply, Outcome {
 
 /**
  * Another broker's request to become a member, because it belongs to no cluster yet or has a new data folder. The actor
- * that manages the connections between brokers relays it. The reply is {@link Joined}.
+ * that manages the connections between brokers relays it.
  */
-export interface Join extends Request {
+export interface Join extends Request<Joined> {
   readonly kind: 'join'
   readonly body: BrokerRegistration & { readonly incarnation?: number }
 }
@@ -420,7 +413,7 @@ export interface SubscribePeers extends Message {
 }
 
 /** Hands over a stopping broker's leaderships. The reply comes when that is done, or has stalled for `timeoutMs`. */
-export interface BrokerLeaving extends Request {
+export interface BrokerLeaving extends Request<BrokerLeft> {
   readonly kind: 'broker-leaving'
   readonly timeoutMs: number
   /** Whether share consumers may hold locks here, so that the partitions must drain first. */
@@ -440,7 +433,7 @@ export interface BrokerLeft extends Reply {
  * request, and has published it to its network actors. The reply has an error if the commit point cannot be confirmed
  * at present. Controllers send the same request to the active controller.
  */
-export interface ReadMetadata extends Request {
+export interface ReadMetadata extends Request<MetadataRead> {
   readonly kind: 'read-metadata'
   /** How long the active controller may take. */
   readonly timeoutMs: number
@@ -454,15 +447,12 @@ export interface MetadataRead extends Reply, Outcome {
  * Sent by a network actor when it starts, to get a full copy of the metadata ({@link MetadataImage}). Later changes are
  * pushed to all network actors.
  */
-export interface SubscribeMetadata extends Request {
+export interface SubscribeMetadata extends Request<MetadataImage> {
   readonly kind: 'subscribe-metadata'
 }
 
-/**
- * Sent by a network actor to compare its users, ACLs and quotas with the controller's. The reply is
- * {@link SecuritySynced}.
- */
-export interface SyncSecurity extends Request {
+/** Sent by a network actor to compare its users, ACLs and quotas with the controller's. */
+export interface SyncSecurity extends Request<SecuritySynced> {
   readonly kind: 'sync-security'
   /** The version of the users, ACLs and quotas that the network actor currently has. */
   readonly version: number

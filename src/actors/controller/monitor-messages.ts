@@ -7,9 +7,9 @@ import type { Outcome } from './outcome.ts'
 
 /**
  * Stores a silence, which mutes matching alerts for a time. If its end time equals its start time, the stored silence
- * with the same id is removed instead. The reply is {@link SilenceAltered}.
+ * with the same id is removed instead.
  */
-export interface AlterSilence extends Request {
+export interface AlterSilence extends Request<SilenceAltered> {
   readonly kind: 'alter-silence'
   readonly silence: Silence
 }
@@ -18,16 +18,16 @@ export interface SilenceAltered extends Reply, Outcome {
   readonly kind: 'silence-altered'
 }
 
-/** Changes limits of a quota for names. The reply is {@link NoteDecided}. */
-export interface AlterPrefixQuota extends Request {
+/** Changes limits of a quota for names. */
+export interface AlterPrefixQuota extends Request<NoteDecided> {
   readonly kind: 'alter-prefix-quota'
   readonly name: string
   /** -1 removes a limit. */
   readonly changes: StoredQuota['limits']
 }
 
-/** Records a finished backup, unless a newer one is known. The reply is {@link NoteDecided}. */
-export interface NoteBackup extends Request {
+/** Records a finished backup, unless a newer one is known. */
+export interface NoteBackup extends Request<NoteDecided> {
   readonly kind: 'note-backup'
   readonly backup: BackupNote
   readonly place?: NotedStore

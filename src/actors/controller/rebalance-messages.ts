@@ -10,8 +10,8 @@ export interface NamedMove {
   readonly replicas: readonly NodeId[]
 }
 
-/** Changes or describes the planned moves. The reply is {@link RebalanceDescribed}. */
-export interface Rebalance extends Request {
+/** Changes or describes the planned moves. */
+export interface Rebalance extends Request<RebalanceDescribed> {
   readonly kind: 'rebalance'
   /** Moves to add to the plan. Each replaces an earlier one of the same partition. */
   readonly moves: readonly NamedMove[]

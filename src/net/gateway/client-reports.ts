@@ -11,18 +11,18 @@ export interface Selection {
   readonly limit: number
 }
 
-export interface ListConnections extends Request, Selection {
+export interface ListConnections extends Request<ConnectionsListed>, Selection {
   readonly kind: 'list-connections'
 }
-export interface CloseConnection extends Request {
+export interface CloseConnection extends Request<ConnectionClosed> {
   readonly kind: 'close-connection'
   readonly id: string
 }
-export interface ListAudit extends Request, Selection {
+export interface ListAudit extends Request<AuditListed>, Selection {
   readonly kind: 'list-audit'
   readonly event: string | null
 }
-export interface ListTraffic extends Request {
+export interface ListTraffic extends Request<TrafficListed> {
   readonly kind: 'list-traffic'
   readonly search: string
 }

@@ -19,8 +19,7 @@ export type MonitorQuery =
   { readonly what: 'test', readonly name: string | null } |
   { readonly what: 'gauges' }
 
-/** The reply is {@link MonitorResponded}. */
-export interface QueryMonitor extends Request {
+export interface QueryMonitor extends Request<MonitorResponded> {
   readonly kind: 'query-monitor'
   readonly query: MonitorQuery
 }

@@ -2,8 +2,8 @@
 import type { Reply, Request } from '../../runtime/actor.ts'
 import type { Findings } from '../../security/audit.ts'
 
-/** A request to a network actor. The reply is {@link SecurityReported}. */
-export interface ReportSecurity extends Request {
+/** A request to a network actor. */
+export interface ReportSecurity extends Request<SecurityReported> {
   readonly kind: 'report-security'
 }
 

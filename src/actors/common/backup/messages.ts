@@ -3,8 +3,8 @@ import type { CutStep } from '../../../protocol/domain/cut-steps.ts'
 import type { ReadPlan } from '../../../storage/log/log.ts'
 import type { Message, Reply, Request } from '../../../runtime/actor.ts'
 
-/** Performs one step of a backup's cut. The reply is {@link BackupStepped}. */
-export interface BackupStep extends Request {
+/** Performs one step of a backup's cut. */
+export interface BackupStep extends Request<BackupStepped> {
   readonly kind: 'backup-step'
   readonly cutId: number
   /** Only the controller serves `describe`. */
@@ -52,8 +52,8 @@ export interface BackupStepped extends Reply {
   readonly metadata?: { readonly featureLevel: number, readonly topics: readonly CutTopic[] }
 }
 
-/** Requests the location of stored batches, or a piece of a hold's snapshot. The reply is {@link BackupFound}. */
-export interface BackupRead extends Request {
+/** Requests the location of stored batches, or a piece of a hold's snapshot. */
+export interface BackupRead extends Request<BackupFound> {
   readonly kind: 'backup-read'
   readonly cutId: number
   readonly isSnapshot: boolean

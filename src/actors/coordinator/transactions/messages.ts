@@ -157,7 +157,7 @@ export interface TransactionDecided extends Reply, Identity {
   readonly errorCode: number
 }
 
-export interface DescribeTransactions extends Request {
+export interface DescribeTransactions extends Request<TransactionsDescribed> {
   readonly kind: 'describe-transactions'
   readonly transactionalIds: readonly string[]
 }
@@ -176,7 +176,7 @@ export interface DescribedTransaction extends Identity {
 }
 
 /** Lists the transactions that match the filters. An empty filter matches all. */
-export interface ListTransactions extends Request {
+export interface ListTransactions extends Request<TransactionsListed> {
   readonly kind: 'list-transactions'
   readonly states: readonly string[]
   /** Matches only transactions that have been open for longer than this; -1 matches all. */

@@ -17,7 +17,7 @@ export interface PendingName {
  * reply, {@link PendingReply}, has the resulting state of each message in request order. A query is answered once a
  * majority has confirmed the leader (ReadIndex), and a change once it is committed.
  */
-export interface PendingCommand extends Request {
+export interface PendingCommand extends Request<PendingReply> {
   readonly kind: 'pending-command'
   readonly action: 'query' | 'cancel' | 'reschedule' | 'release' | 'commit' | 'roll-back'
   /** `dueMs` is in milliseconds since 1970, and applies only to `reschedule`. */
@@ -57,11 +57,8 @@ export interface PendingReply extends Reply {
   readonly messages: readonly PendingMessage[]
 }
 
-/**
- * Lists delayed messages in order of due time and offset, starting at (`fromMs`, `afterOffset`). The reply is
- * {@link PendingListed}.
- */
-export interface PendingList extends Request {
+/** Lists delayed messages in order of due time and offset, starting at (`fromMs`, `afterOffset`). */
+export interface PendingList extends Request<PendingListed> {
   readonly kind: 'pending-list'
   readonly fromMs: number
   /** The exclusive upper bound of the due times to list, or -1 for none. */
@@ -135,8 +132,8 @@ export interface ForwardConditions extends Request<ConditionsTried> {
   readonly signals: readonly ForwardedCondition[]
 }
 
-/** Lists the messages that await their producer's commit or rollback, by offset. The reply is {@link HalfListed}. */
-export interface HalfList extends Request {
+/** Lists the messages that await their producer's commit or rollback, by offset. */
+export interface HalfList extends Request<HalfListed> {
   readonly kind: 'half-list'
   readonly afterOffset: number
   readonly limit: number
@@ -156,7 +153,7 @@ export interface HalfListed extends Reply {
  * A long poll by which a producer asks which of its group's half (prepared) messages it should commit or roll back. The
  * reply, {@link HalfPolled}, is sent when some are due for such a check, or after a {@link HalfPollEnd}.
  */
-export interface HalfPoll extends Request {
+export interface HalfPoll extends Request<HalfPolled> {
   readonly kind: 'half-poll'
   readonly group: string
   /** The maximum number of messages in the reply. */

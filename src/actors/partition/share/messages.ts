@@ -35,13 +35,13 @@ export const lockDurationsMax = 32
 /** Ascending, disjoint ranges of offsets. Each takes three numbers: first offset, last offset, and a value. */
 export type OffsetRanges = readonly number[]
 
-interface MemberRequest extends Request {
+interface MemberRequest<R extends Reply> extends Request<R> {
   readonly groupId: string
   readonly memberId: string
 }
 
-/** Applies acknowledgements, as `Locks.acknowledge` describes. The reply is {@link ShareAcknowledged}. */
-export interface ShareAcknowledge extends MemberRequest {
+/** Applies acknowledgements, as `Locks.acknowledge` describes. */
+export interface ShareAcknowledge extends MemberRequest<ShareAcknowledged> {
   readonly kind: 'share-acknowledge'
   /** The value of a range is its {@link AcknowledgeType}. The sender has checked order and types. */
   readonly ranges: OffsetRanges
@@ -65,7 +65,7 @@ export interface ShareAcknowledged extends Reply {
  * Waits until the member could acquire records. The single reply is {@link ShareReady}, and {@link ShareUnwatch}
  * cancels the request without one.
  */
-export interface ShareWatch extends MemberRequest {
+export interface ShareWatch extends MemberRequest<ShareReady> {
   readonly kind: 'share-watch'
   /**
    * Whether the wait ends after 10 ms if other records wait for one that the member holds. A client with one
@@ -92,7 +92,7 @@ export interface ShareUnwatch extends Message {
 }
 
 /** Locks available records. The reply, {@link ShareAcquired}, may be empty even after a {@link ShareReady}. */
-export interface ShareAcquire extends MemberRequest {
+export interface ShareAcquire extends MemberRequest<ShareAcquired> {
   readonly kind: 'share-acquire'
   readonly recordsMax: number
   /** The first record is sent whatever its size. */
@@ -134,8 +134,8 @@ export interface ShareFailed extends Message {
   readonly failures: ReadonlyArray<{ readonly offset: number, readonly error: string }>
 }
 
-/** One step of an operator's skip, which has a member id of its own. The reply is {@link ShareSkipped}. */
-export interface ShareSkip extends MemberRequest {
+/** One step of an operator's skip, which has a member id of its own. */
+export interface ShareSkip extends MemberRequest<ShareSkipped> {
   readonly kind: 'share-skip'
   readonly offset: number
   readonly step: SkipStep

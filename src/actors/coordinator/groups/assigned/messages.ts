@@ -8,7 +8,7 @@ export type AssignedState = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable'
 type HeartbeatProfile = Omit<MemberProfile, 'rebalanceTimeoutMs' | 'topics' | 'pattern' | 'classic'>
 
 /** Joins a group, stays in it or leaves it. Apart from `caller`, a null field is unchanged since the last heartbeat. */
-export interface MemberHeartbeat extends Request, HeartbeatProfile {
+export interface MemberHeartbeat extends Request<MemberHeartbeatTaken>, HeartbeatProfile {
   readonly kind: 'member-heartbeat'
   readonly type: AssignedType
   readonly groupId: string
@@ -40,7 +40,7 @@ export interface MemberHeartbeatTaken extends Reply, Rejection {
 }
 
 /** Describes groups of one type. A group of another type gets GROUP_ID_NOT_FOUND. */
-export interface DescribeMembers extends Request {
+export interface DescribeMembers extends Request<MembersDescribed> {
   readonly kind: 'describe-members'
   readonly type: AssignedType
   readonly groupIds: readonly string[]

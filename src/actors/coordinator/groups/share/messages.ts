@@ -166,7 +166,7 @@ export type GroupSettingsDescribed = ReplyTo<DescribeGroupSettings>
 export type ListGroupSettings = Declared<typeof remoteSettingsRequests, 'list-group-settings'>
 export type GroupSettingsListed = ReplyTo<ListGroupSettings>
 
-export interface DescribeShareOffsets extends Request {
+export interface DescribeShareOffsets extends Request<ShareOffsetsDescribed> {
   readonly kind: 'describe-share-offsets'
   readonly groupId: string
 }
@@ -183,7 +183,7 @@ export interface ShareOffsetsDescribed extends Reply {
 }
 
 /** Counts the finished offsets from a log start on that has passed the group's start offset. */
-export interface CountShareFinished extends Request, ShareStateKey {
+export interface CountShareFinished extends Request<ShareFinishedCounted>, ShareStateKey {
   readonly kind: 'count-share-finished'
   readonly from: number
 }
@@ -194,7 +194,7 @@ export interface ShareFinishedCounted extends Reply {
 }
 
 /** Replaces the states of an empty share group by start offsets, and creates the group if necessary. */
-export interface ResetShareOffsets extends Request {
+export interface ResetShareOffsets extends Request<GroupAltered> {
   readonly kind: 'reset-share-offsets'
   readonly groupId: string
   readonly topics: ReadonlyArray<
@@ -203,7 +203,7 @@ export interface ResetShareOffsets extends Request {
 }
 
 /** Deletes all that an empty share group has stored about these topics. */
-export interface DeleteShareOffsets extends Request {
+export interface DeleteShareOffsets extends Request<GroupAltered> {
   readonly kind: 'delete-share-offsets'
   readonly groupId: string
   readonly topicIds: readonly TopicId[]

@@ -34,7 +34,7 @@ export interface ScheduleRetry {
   readonly timeoutMs: number
 }
 
-interface ScheduleCall extends Request, FromClient {
+interface ScheduleCall extends Request<SchedulesFound>, FromClient {
   readonly name: string
   readonly retry?: ScheduleRetry | null
   /** The calling client. Setting a schedule makes this client the owner, and triggering a run uses its quota. */
@@ -65,7 +65,7 @@ export interface ControlSchedule extends ScheduleCall {
 }
 
 /** Lists a page of schedules by name and tube. */
-export interface ListSchedules extends Request, FromClient {
+export interface ListSchedules extends Request<SchedulesFound>, FromClient {
   readonly kind: 'list-schedules'
   readonly after: string
   readonly afterTube?: string | null
