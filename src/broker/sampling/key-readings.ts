@@ -1,9 +1,9 @@
 /** Asks partition leaders for the blocked keys of the ordered share groups that this broker coordinates. */
-import { remoteKeysMax, type ShareKeysDescribed } from '../../actors/partition/share/messages.ts'
-import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { remoteKeysMax } from '../../actors/partition/share/messages.ts'
+import { forEach } from '../../base/overlap.ts'
 import type { KeyReading } from '../monitor/blocked-keys.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
-import { addressTo, leaderOf } from '../../net/gateway/partition-leaders.ts'
+import { askLeader } from '../../net/gateway/partition-leaders.ts'
 import type { GroupLag } from '../../net/http/group-lines.ts'
 
 /** A leader walks its whole window to respond, so few requests are in flight at once. */
@@ -34,26 +34,18 @@ export async function readKeys (
             lag
           }))
       )
-    ).sort((a, b) => b.lag - a.lag).values()
+    ).sort((a, b) => b.lag - a.lag)
   const readings: KeyReading[] = []
-  await Promise.all(Array.from({ length: requestsAtOnce }, async () => {
-    for (const { lag, ...place } of places) {
-      // The lag is 0 here only if the leader has just failed to report it.
-      const asks = lag > 0 && !place.isEmpty && hasTime()
-      readings.push({ ...place, window: asks ? await askLeader(gateway, place) : undefined })
-    }
-  }))
+  await forEach(places, requestsAtOnce, async ({ lag, ...place }) => {
+    // The lag is 0 here only if the leader has just failed to report it.
+    const asks = lag > 0 && !place.isEmpty && hasTime()
+    readings.push({ ...place, window: asks ? await readWindow(gateway, place) : undefined })
+  })
   return readings
 }
 
-async function askLeader (gateway: Gateway, { groupId, topic, partition }: Place): Promise<KeyReading['window']> {
-  const leader = leaderOf(gateway.metadata, gateway.metadata.byName(topic), partition)
-  if (leader === undefined) return undefined
+async function readWindow (gateway: Gateway, { groupId, topic, partition }: Place): Promise<KeyReading['window']> {
   const query = { kind: 'share-describe-keys', groupId, keysMax: remoteKeysMax, isMonitor: true } as const
-  const { target, request } = addressTo(leader, gateway.links, query, silenceMsMax)
-  const reply = await gateway.callAsync(target, request, silenceMsMax)
-  if (reply.kind !== 'share-keys-described') return undefined
-  const described = reply as ShareKeysDescribed
-  const { errorCode, windowCount, isLoading = false } = described
-  return errorCode === ErrorCode.NONE && windowCount > 0 && !isLoading ? described : undefined
+  const reply = await askLeader(gateway, gateway.metadata.byName(topic), partition, query, silenceMsMax)
+  return reply !== undefined && reply.windowCount > 0 && reply.isLoading !== true ? reply : undefined
 }

@@ -6,8 +6,8 @@
 import { forwardedMax, type ForwardConditions, type ConditionsTried, Tried } from '../../actors/partition/messages.ts'
 import type { TopicId } from '../../base/ids.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
-import type { Reply } from '../../runtime/actor.ts'
-import { forward, type Router } from './leader-requests.ts'
+import type { Gateway } from './gateway.ts'
+import { askLeader } from './partition-leaders.ts'
 
 /**
  * How long a round waits for a leader. It is short, because a failed broker delays the conditions of all partitions.
@@ -17,16 +17,12 @@ const pauseMs = 20
 /** The most partitions that are asked at once. */
 const inFlightMax = 50
 
-interface Host extends Router {
-  onTimer(delayMs: number, waiter: { timeUp(): void }): unknown
-}
-
 export class ForwardedRounds {
-  readonly #gateway: Host
+  readonly #gateway: Gateway
   /** The requests for the next rounds of each topic that has a round running. Each partition has at most one. */
   readonly #waiting = new Map<TopicId, ForwardConditions[]>()
 
-  constructor (gateway: Host) {
+  constructor (gateway: Gateway) {
     this.#gateway = gateway
   }
 
@@ -55,19 +51,17 @@ export class ForwardedRounds {
   }
 
   async #round (topicId: TopicId, all: ForwardConditions['signals']): Promise<number[]> {
-    const topic = this.#gateway.metadata.byId(topicId)
+    const { metadata } = this.#gateway
+    const topic = metadata.byId(topicId)
     const results = all.map((): number => topic === undefined ? Tried.unsettled : Tried.missed)
     const ask = async (partition: number): Promise<void> => {
       const conditions = all.filter(({ from }) => from !== partition)
       if (conditions.length === 0) return
-      // An `undeliverable` reply has no results.
-      const reply = await new Promise<Reply>(resolve => {
-        const body = { kind: 'forwarded-signals', signals: conditions }
-        forward(this.#gateway, { place: { topicId, partition }, body, waitMs }, resolve)
-      }) as Partial<ConditionsTried>
+      const body = { kind: 'forwarded-signals', signals: conditions } as const
+      const reply = await askLeader(this.#gateway, metadata.byId(topicId), partition, body, waitMs)
       let at = 0
       for (const [index, { from }] of all.entries()) {
-        if (from !== partition) results[index] = Math.max(results[index]!, reply.results?.[at++] ?? Tried.unsettled)
+        if (from !== partition) results[index] = Math.max(results[index]!, reply?.results[at++] ?? Tried.unsettled)
       }
     }
     const left = [...topic?.partitions.keys() ?? []]

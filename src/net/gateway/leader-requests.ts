@@ -2,7 +2,6 @@
  * Forwards the requests of this thread's actors to the leaders of partitions. An actor only names the partition; the
  * gateway finds the leader in its metadata.
  */
-import type { MetadataRead } from '../../actors/controller/messages.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { groupPartition } from '../../protocol/domain/group-partition.ts'
 import type { ActorId } from '../../base/ids.ts'
@@ -10,14 +9,11 @@ import { groupsTopic, transactionsTopic } from '../../protocol/domain/internal-t
 import type { AskLeader, Place, TopicUnknown } from '../../replication/replica/link-messages.ts'
 import { type Reply, undeliverable } from '../../runtime/actor.ts'
 import type { ActorRequest } from './actor-request.ts'
+import type { Gateway } from './gateway.ts'
 import type { MetadataCache } from './metadata-cache.ts'
 import { addressTo, type Leader, leaderOf } from './partition-leaders.ts'
 
-export interface Router {
-  readonly metadata: MetadataCache
-  readonly controller: ActorId
-  readonly links: ActorId
-  call(target: ActorId, request: ActorRequest, deadlineMs: number, callback: (reply: Reply) => void): void
+export interface Router extends Pick<Gateway, 'metadata' | 'controller' | 'links' | 'call'> {
   tell(target: ActorId, reply: Reply): void
 }
 
@@ -40,7 +36,7 @@ export function forward (
     // The cache may lack a new topic. Report it as unknown only if fresh metadata lacks it too; else the sender
     // retries.
     router.call(router.controller, { kind: 'read-metadata', timeoutMs: waitMs }, waitMs, reply => {
-      const isCurrent = reply.kind === 'metadata-read' && (reply as MetadataRead).errorCode === ErrorCode.NONE
+      const isCurrent = reply.kind === 'metadata-read' && reply.errorCode === ErrorCode.NONE
       respond(isCurrent && findLeader(router.metadata, place) === 'no-topic' ? topicUnknown : moved)
     })
   } else {

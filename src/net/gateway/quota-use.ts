@@ -1,11 +1,10 @@
 /** Finds out how much of each quota for names is in use, from the metadata and from the partitions' leaders. */
 import { noNode, type TopicImage } from '../../actors/controller/messages.ts'
-import type { QuotasMeasured } from '../../actors/partition/messages.ts'
-import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { forEach } from '../../base/overlap.ts'
 import { groupsTopic, isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import { QuotaIndex, type QuotaKind, type StoredQuota, type UsedQuota } from '../../protocol/domain/prefix-quota.ts'
 import type { Gateway } from './gateway.ts'
-import { addressTo, leaderOf } from './partition-leaders.ts'
+import { askLeader } from './partition-leaders.ts'
 
 const responseMsMax = 1000
 const askingMsMax = 2000
@@ -58,25 +57,15 @@ export async function readQuotaUse (
       isLate = true
     }
   })
-  const unasked = asked.values()
-  await Promise.all(Array.from({ length: Math.min(requestsAtOnce, asked.length) }, async () => {
-    for (const { topic, partition, concerns } of unasked) {
-      const uses = isLate ? undefined : await askLeader(gateway, topic, partition)
-      for (const [name, kind, amount] of uses ?? []) raise(name, kind, used => Math.max(used, amount))
-      if (uses !== undefined) continue
-      for (const { name } of concerns) {
-        for (const kind of kindsOf(topic)) raise(name, kind, () => NaN)
-      }
+  await forEach(asked, requestsAtOnce, async ({ topic, partition, concerns }) => {
+    const query = { kind: 'measure-quotas' } as const
+    const reply = isLate ? undefined : await askLeader(gateway, topic, partition, query, responseMsMax)
+    for (const [name, kind, amount] of reply?.uses ?? []) raise(name, kind, used => Math.max(used, amount))
+    if (reply !== undefined) return
+    for (const { name } of concerns) {
+      for (const kind of kindsOf(topic)) raise(name, kind, () => NaN)
     }
-  }))
+  })
   gateway.cancelTimer(timer)
   return quotas
-}
-
-async function askLeader (gateway: Gateway, topic: TopicImage, partition: number) {
-  const leader = leaderOf(gateway.metadata, topic, partition)
-  if (leader === undefined) return undefined
-  const { target, request } = addressTo(leader, gateway.links, { kind: 'measure-quotas' }, responseMsMax)
-  const { errorCode, uses } = await gateway.callAsync(target, request, responseMsMax) as Partial<QuotasMeasured>
-  return errorCode === ErrorCode.NONE ? uses : undefined
 }

@@ -1,6 +1,5 @@
 /** Corrects a share group's progress where the log start has passed it, as happens while the group is stopped. */
 import { noActor, type PartitionImage, type TopicImage } from '../../actors/controller/messages.ts'
-import type { ShareFinishedCounted } from '../../actors/coordinator/groups/share/messages.ts'
 import type { Gateway } from './gateway.ts'
 import type { PartitionRange } from './partition-ranges.ts'
 
@@ -35,7 +34,7 @@ export async function survivingFinished (
       if (coordinator === noActor || gateway.now >= endMs) continue
       const request = { kind: 'count-share-finished', groupId, topicId: topic!.id, partition, from } as const
       const reply = await gateway.callAsync(coordinator, request, countMsMax)
-      if (reply.kind === 'share-finished-counted') counts.set(image, (reply as ShareFinishedCounted).count)
+      if (reply.kind === 'share-finished-counted') counts.set(image, reply.count)
     }
   }
   return counts

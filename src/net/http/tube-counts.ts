@@ -3,7 +3,7 @@ import type { ListTubes, TubesListed } from '../../actors/partition/jobs/message
 import type { BrokerConfig } from '../../config/config.ts'
 import { jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import type { Gateway } from '../gateway/gateway.ts'
-import { addressTo, type Leader, leaderOf } from '../gateway/partition-leaders.ts'
+import { callLeader, type Leader, leaderOf } from '../gateway/partition-leaders.ts'
 
 /** The longest wait for the job queue's leader. The metrics page must still load when part of the broker hangs. */
 const responseMsMax = 1000
@@ -20,8 +20,7 @@ export function tubeQueryOf ({ metricsTubes: limit, alertsJobWaitMs: waitMs }: B
 
 /** Returns undefined if the request fails. */
 export async function askTubes (gateway: Gateway, leader: Leader, query: TubeQuery, waitMs: number) {
-  const { target, request } = addressTo(leader, gateway.links, { kind: 'list-tubes', tube: '', ...query }, waitMs)
-  const reply = await gateway.callAsync(target, request, waitMs) as TubesListed
+  const reply = await callLeader(gateway, leader, { kind: 'list-tubes', tube: '', ...query }, waitMs)
   return reply.kind === 'tubes-listed' && reply.errorCode === 0 ? reply : undefined
 }
 

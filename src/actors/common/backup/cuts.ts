@@ -11,7 +11,7 @@ import type { Offset } from '../../../base/ids.ts'
 import { cutLimits, digestOf, type ListedHistory } from '../../../protocol/domain/cut-steps.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Replica } from '../../../replication/replica/replica.ts'
-import type { Outbox } from '../../../runtime/actor.ts'
+import type { Outbox, Request } from '../../../runtime/actor.ts'
 import type {
   BackupCheck,
   BackupFound,
@@ -38,6 +38,7 @@ export interface Hold {
 }
 
 export type Found = Omit<BackupFound, 'kind' | 'correlation'>
+export type LogRead = Omit<BackupRead, keyof Request>
 
 const tickMs = 1000
 
@@ -172,7 +173,7 @@ export abstract class Cuts {
   }
 
   /** Describes the log of a state machine, which has no batches to copy. */
-  protected readLog ({ cutId, offset }: BackupRead): Found {
+  protected readLog ({ cutId, offset }: LogRead): Found {
     const bounds = this.holds.get(cutId)?.bounds
     if (bounds === undefined) return { errorCode: ErrorCode.RESOURCE_NOT_FOUND }
     const { end, lastTerm } = bounds
@@ -181,7 +182,7 @@ export abstract class Cuts {
 
   /** Returns undefined if a read would fail. */
   protected survey (request: BackupStep): LogSurvey | undefined {
-    const read = { ...request, kind: 'backup-read', isSnapshot: false, offset: 0, end: 0, bytesMax: 0 } as const
+    const read = { cutId: request.cutId, isSnapshot: false, offset: 0, end: 0, bytesMax: 0 }
     const { errorCode, firstOffset = 0, end = 0, bytes = 0, cleanEnd = 0, purgeEnd = 0 } = this.readLog(read)
     if (errorCode !== ErrorCode.NONE) return undefined
     const snapshot = this.holds.get(request.cutId)?.snapshot

@@ -10,8 +10,8 @@ import { cutLimits, historyDigest, type ListedHistory, noCut } from '../../../pr
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import { Cuts, type Found, type Hold } from './cuts.ts'
-import type { BackupCheck, BackupMessage, BackupRead, BackupStep, LogSurvey } from './messages.ts'
+import { Cuts, type Found, type LogRead, type Hold } from './cuts.ts'
+import type { BackupCheck, BackupMessage, BackupStep, LogSurvey } from './messages.ts'
 
 export interface PartitionDependencies {
   readonly offsets: { visibleEnd(end: Offset): Offset }
@@ -108,7 +108,7 @@ export class PartitionCuts extends Cuts {
     return { ...survey, historyEnd: history.end, historyDigest: historyDigest(history) }
   }
 
-  protected override readLog ({ cutId, fromFollower, isHistory, offset, end: wantedEnd, bytesMax }: BackupRead): Found {
+  protected override readLog ({ cutId, fromFollower, isHistory, offset, end: wantedEnd, bytesMax }: LogRead): Found {
     const { log } = this.replica
     const hold = this.holds.get(cutId)
     if (cutId === noCut && fromFollower !== true && !this.leads) return { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }

@@ -3,10 +3,10 @@
  * may therefore send them to any broker.
  */
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
-import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
+import type { Undeliverable } from '../../../runtime/actor.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
-import type { ActorRequest } from '../../gateway/actor-request.ts'
+import { type BodyOf, isUndeliverable, type ReplyOf, type RequestKind } from '../../gateway/actor-request.ts'
 import { callForClient } from './ask-one.ts'
 
 const timeoutMsMax = 120_000
@@ -24,18 +24,16 @@ export const controllerDeadlineMs = (timeoutMs: number): number => clientTimeout
  * @param failed     builds the response from a retriable error and its message, if no reply came
  * @param succeeded  builds the response from the reply
  */
-export function askController<R extends Reply, Response> (
+export function askController<Kind extends RequestKind, Response> (
   exchange: Exchange,
   context: RequestContext,
-  body: ActorRequest,
+  body: BodyOf<Kind>,
   deadlineMs: number,
   failed: (errorCode: number, errorMessage: string) => Response,
-  succeeded: (reply: R) => Response
+  succeeded: (reply: ReplyOf<Kind>) => Response
 ): void {
   callForClient(exchange, context, context.gateway.controller, body, deadlineMs, reply => {
-    exchange.respond(
-      reply.kind === 'undeliverable' ? failed(...rejection(reply as Undeliverable)) : succeeded(reply as R)
-    )
+    exchange.respond(isUndeliverable(reply) ? failed(...rejection(reply)) : succeeded(reply))
   })
 }
 

@@ -1,9 +1,14 @@
 /** The pattern of most handlers off the hot path: one request to one actor, then one response to the client. */
 import type { ActorId } from '../../../base/ids.ts'
-import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
-import type { ActorRequest } from '../../gateway/actor-request.ts'
+import {
+  type AnswerTo,
+  type BodyOf,
+  isUndeliverable,
+  type ReplyOf,
+  type RequestKind
+} from '../../gateway/actor-request.ts'
 import { undeliverableCode } from './undeliverable.ts'
 
 /**
@@ -12,19 +17,17 @@ import { undeliverableCode } from './undeliverable.ts'
  * @param failed     builds the response from a Kafka error code, if no reply came
  * @param succeeded  builds the response from the reply
  */
-export function askOne<R extends Reply, Response> (
+export function askOne<Kind extends RequestKind, Response> (
   exchange: Exchange,
   context: RequestContext,
   target: ActorId,
-  body: ActorRequest,
+  body: BodyOf<Kind>,
   deadlineMs: number,
   failed: (errorCode: number) => Response,
-  succeeded: (reply: R) => Response
+  succeeded: (reply: ReplyOf<Kind>) => Response
 ): void {
   callForClient(exchange, context, target, body, deadlineMs, reply => {
-    exchange.respond(
-      reply.kind === 'undeliverable' ? failed(undeliverableCode(reply as Undeliverable)) : succeeded(reply as R)
-    )
+    exchange.respond(isUndeliverable(reply) ? failed(undeliverableCode(reply)) : succeeded(reply))
   })
 }
 
@@ -32,13 +35,13 @@ export function askOne<R extends Reply, Response> (
  * Sends one request to an actor on behalf of a client. If the client disconnects, the gateway stops tracking the
  * request, because the number of requests in flight is limited and a JoinGroup may wait for minutes.
  */
-export function callForClient (
+export function callForClient<Kind extends RequestKind> (
   exchange: Exchange,
   { gateway }: RequestContext,
   target: ActorId,
-  request: ActorRequest,
+  request: BodyOf<Kind>,
   deadlineMs: number,
-  callback: (reply: Reply) => void
+  callback: (reply: AnswerTo<Kind>) => void
 ): void {
   let correlation = 0
   exchange.work = { abandoned: () => gateway.forget(correlation), release: () => {} }

@@ -2,13 +2,12 @@
 import { noActor } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
-import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import { noPartition, openPartition, seemsEmpty } from '../../gateway/metadata-cache.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Requester } from '../../gateway/requests-in-flight.ts'
 import type { ActorId } from '../../../base/ids.ts'
-import type { ActorRequest } from '../../gateway/actor-request.ts'
+import { type BodyOf, isUndeliverable, type ReplyOf, type RequestKind } from '../../gateway/actor-request.ts'
 import { distinctBy, mergedBy } from './distinct.ts'
 import { undeliverableCode } from './undeliverable.ts'
 
@@ -16,13 +15,14 @@ const deadlineMs = 30_000
 
 export interface PartitionRequests<
   Requested extends { readonly index: number },
-  PartitionResult extends { errorCode: number }
+  PartitionResult extends { errorCode: number },
+  Kind extends RequestKind
 > {
   /** The requested topics. A topic with an empty name is identified by its id. */
   readonly topics: ReadonlyArray<
     { readonly name: string, readonly topicId?: string, readonly partitions: readonly Requested[] }
   >
-  request(requested: Requested): ActorRequest
+  request(requested: Requested): BodyOf<Kind>
   /** Validates the request for one partition before anything is sent. Returns an error code, or 0 if it is valid. */
   problem?(requested: Requested): number
   /** Returns a partition's initial result. Its `errorCode` is set if the partition gives no reply. */
@@ -30,7 +30,7 @@ export interface PartitionRequests<
   /** Fills in a result that makes an internal topic's partition look empty. By default the result is an error. */
   ofEmpty?(requested: Requested, result: PartitionResult): void
   /** Fills in the result from a reply, and calls `done` now or later. */
-  onReply(reply: Reply, result: PartitionResult, done: () => void, actor: ActorId): void
+  onReply(reply: ReplyOf<Kind>, result: PartitionResult, done: () => void, actor: ActorId): void
   /** Builds the response; `{ topics }` by default. */
   respond?(topics: ReadonlyArray<{ readonly name: string, readonly partitions: readonly PartitionResult[] }>): unknown
 }
@@ -41,11 +41,12 @@ export interface PartitionRequests<
  */
 export function askPartitions<
   Requested extends { readonly index: number },
-  PartitionResult extends { errorCode: number }
+  PartitionResult extends { errorCode: number },
+  Kind extends RequestKind
 > (
   exchange: Exchange,
   context: RequestContext,
-  requests: PartitionRequests<Requested, PartitionResult>
+  requests: PartitionRequests<Requested, PartitionResult, Kind>
 ): void {
   const requested = mergedBy(
     requests.topics,
@@ -73,8 +74,8 @@ export function askPartitions<
   const requester: Requester = {
     handleResponse: (part, reply) => {
       const result = results[part]!
-      if (reply.kind !== 'undeliverable') return requests.onReply(reply, result, settle, actors[part]!)
-      result.errorCode = undeliverableCode(reply as Undeliverable)
+      if (!isUndeliverable(reply)) return requests.onReply(reply as ReplyOf<Kind>, result, settle, actors[part]!)
+      result.errorCode = undeliverableCode(reply)
       settle()
     }
   }

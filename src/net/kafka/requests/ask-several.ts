@@ -3,33 +3,33 @@ import type { ActorId } from '../../../base/ids.ts'
 import type { Reply } from '../../../runtime/actor.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
-import type { ActorRequest } from '../../gateway/actor-request.ts'
+import type { AnswerTo, BodyOf, RequestKind } from '../../gateway/actor-request.ts'
 
-export interface Addressed {
+export interface Addressed<Kind extends RequestKind> {
   readonly target: ActorId
-  readonly body: ActorRequest
+  readonly body: BodyOf<Kind>
 }
 
 /** @param respond  builds the response from the replies, in request order; any reply may be `undeliverable` */
-export function askSeveral (
+export function askSeveral<Kind extends RequestKind> (
   exchange: Exchange,
   context: RequestContext,
-  requests: readonly Addressed[],
+  requests: ReadonlyArray<Addressed<Kind>>,
   deadlineMs: number,
-  respond: (replies: readonly Reply[]) => unknown
+  respond: (replies: ReadonlyArray<AnswerTo<Kind>>) => unknown
 ): void {
   collectReplies(exchange, context, requests, deadlineMs, replies => exchange.respond(respond(replies)))
 }
 
 /** Sends each request to its actor, and calls `collected` with all replies. The caller responds to the client. */
-export function collectReplies (
+export function collectReplies<Kind extends RequestKind> (
   exchange: Exchange,
   context: RequestContext,
-  requests: readonly Addressed[],
+  requests: ReadonlyArray<Addressed<Kind>>,
   deadlineMs: number,
-  collected: (replies: readonly Reply[]) => void
+  collected: (replies: ReadonlyArray<AnswerTo<Kind>>) => void
 ): void {
-  const replies: Reply[] = []
+  const replies: Array<AnswerTo<Kind>> = []
   // Count one extra until all requests are sent, so that synchronous replies cannot complete the response early.
   let open = requests.length + 1
   const settle = (): void => {
@@ -39,7 +39,7 @@ export function collectReplies (
   }
   const requester = {
     handleResponse: (part: number, reply: Reply): void => {
-      replies[part] = reply
+      replies[part] = reply as AnswerTo<Kind>
       settle()
     }
   }

@@ -62,9 +62,11 @@ t.test('its answer', t => {
 })
 
 t.test('a heartbeat and its answer', t => {
-  const { topics, hasBegun: __, ...sender } = commit
+  const { replyTo, correlation, instanceId } = commit
   const heartbeat = {
-    ...sender,
+    replyTo,
+    correlation,
+    instanceId,
     kind: 'heartbeat' as const,
     groupId: 'Grüße €',
     memberId: 'm'.repeat(300),

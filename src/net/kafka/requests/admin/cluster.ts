@@ -1,10 +1,7 @@
 /** The APIs that describe the brokers and the metadata quorum, and drain, remove and admit a broker. */
 import {
   noNode,
-  type AdmissionDecided,
-  type BrokerDrained,
   type BrokerImage,
-  type BrokerRemoved,
   type BrokerStatus,
   type QuorumDescribed,
   type QuorumMember,
@@ -255,7 +252,7 @@ export const handleDrainBroker: Handler<'drainBroker'> = (exchange, { brokerId, 
     { kind: 'drain-broker', nodeId: brokerId as NodeId, drain },
     deadlineMs,
     (errorCode, errorMessage): Response => ({ errorCode, errorMessage }),
-    ({ errorCode, errorMessage, partitionsLeft }: BrokerDrained): Response => ({
+    ({ errorCode, errorMessage, partitionsLeft }): Response => ({
       errorCode,
       errorMessage,
       replicasLeft: partitionsLeft
@@ -272,7 +269,7 @@ export const handleUnregisterBroker: Handler<'unregisterBroker'> = (exchange, { 
     { kind: 'remove-broker', nodeId: brokerId as NodeId },
     deadlineMs,
     (errorCode, errorMessage): Response => ({ errorCode, errorMessage }),
-    ({ errorCode, errorMessage }: BrokerRemoved): Response => ({ errorCode, errorMessage })
+    ({ errorCode, errorMessage }): Response => ({ errorCode, errorMessage })
   )
   return true
 }
@@ -285,7 +282,7 @@ export const handleAdmitBroker: Handler<'admitBroker'> = (exchange, { brokerId, 
     { kind: 'admit-broker', nodeId: brokerId as NodeId, name, validateOnly },
     deadlineMs,
     (errorCode, errorMessage): Response => ({ errorCode, errorMessage }),
-    ({ errorCode, errorMessage, nodeId }: AdmissionDecided): Response => ({ errorCode, errorMessage, brokerId: nodeId })
+    ({ errorCode, errorMessage, nodeId }): Response => ({ errorCode, errorMessage, brokerId: nodeId })
   )
   return true
 }

@@ -3,12 +3,7 @@
  * clients send such a request to any broker, and do not retry it. This broker therefore forwards it to the groups'
  * coordinators, and waits while they move.
  */
-import type { ConfigChange, MetadataRead } from '../../../../actors/controller/messages.ts'
-import type {
-  GroupAltered,
-  GroupSettingsDescribed,
-  GroupSettingsListed
-} from '../../../../actors/coordinator/groups/share/messages.ts'
+import type { ConfigChange } from '../../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { groupPartition } from '../../../../protocol/domain/group-partition.ts'
 import { readValue } from '../../../../config/setting-value.ts'
@@ -18,10 +13,9 @@ import {
   type GroupSettingValues
 } from '../../../../protocol/domain/group-settings.ts'
 import { groupsTopic } from '../../../../protocol/domain/internal-topics.ts'
-import type { Reply } from '../../../../runtime/actor.ts'
-import type { ActorRequest } from '../../../gateway/actor-request.ts'
+import { type BodyOf, isUndeliverable, type ReplyOf, type RequestKind } from '../../../gateway/actor-request.ts'
 import type { Gateway } from '../../../gateway/gateway.ts'
-import { addressTo, leaderOf } from '../../../gateway/partition-leaders.ts'
+import { callLeader, leaderOf } from '../../../gateway/partition-leaders.ts'
 import { type Outcome, rejection } from './config-resources.ts'
 
 /** The time for the whole request: longer than an election, and shorter than the clients' usual timeout of 30 s. */
@@ -50,7 +44,7 @@ export class GroupConfigs {
     const described = new Map<string, GroupSettingValues>()
     await Promise.all(Array.from(Map.groupBy(groupIds, partitionOf), async ([partition, ids]) => {
       for (const groupId of ids) {
-        const reply = await this.#ask<GroupSettingsDescribed>(partition, { kind: 'describe-group-settings', groupId })
+        const reply = await this.#ask(partition, { kind: 'describe-group-settings', groupId })
         if (reply !== undefined) described.set(groupId, reply.values)
       }
     }))
@@ -62,7 +56,7 @@ export class GroupConfigs {
     if (await this.#hasNoGroups()) return []
     const replies = await Promise.all(Array.from(
       { length: groupsTopic.partitions },
-      async (_, partition) => await this.#ask<GroupSettingsListed>(partition, { kind: 'list-group-settings' })
+      async (_, partition) => await this.#ask(partition, { kind: 'list-group-settings' })
     ))
     return replies.every(reply => reply !== undefined) ? replies.flatMap(({ groupIds }) => groupIds) : undefined
   }
@@ -77,7 +71,7 @@ export class GroupConfigs {
     if (ofList !== undefined) {
       return rejection(`${ofList.name} is not a list, so it can only be set or deleted`, ErrorCode.INVALID_CONFIG)
     }
-    return await this.#ask<GroupAltered>(partitionOf(groupId), {
+    return await this.#ask(partitionOf(groupId), {
       kind: 'alter-group-settings',
       groupId,
       changes: changes.map(({ name, operation, value }) => ({
@@ -94,13 +88,13 @@ export class GroupConfigs {
     const { coordinators, controller } = this.#gateway
     if (!coordinators.isMissing) return false
     const reply = await this.#gateway.callAsync(controller, { kind: 'read-metadata', timeoutMs: attemptMs }, attemptMs)
-    return (reply as Partial<MetadataRead>).errorCode === ErrorCode.NONE && coordinators.isMissing
+    return reply.kind === 'metadata-read' && reply.errorCode === ErrorCode.NONE && coordinators.isMissing
   }
 
   /** Repeats a request until the partition's coordinator replies. Returns undefined when the time is up. */
-  async #ask<R extends Reply> (partition: number, body: ActorRequest): Promise<R | undefined> {
+  async #ask<Kind extends RequestKind> (partition: number, body: BodyOf<Kind>): Promise<ReplyOf<Kind> | undefined> {
     const gateway = this.#gateway
-    const { metadata, coordinators, controller, links } = gateway
+    const { metadata, coordinators, controller } = gateway
     const { name } = groupsTopic
     while (gateway.now < this.#endMs) {
       if (coordinators.isMissing) {
@@ -109,9 +103,8 @@ export class GroupConfigs {
       const topic = metadata.byName(name)
       const leader = topic && leaderOf(metadata, topic, partition)
       if (leader !== undefined) {
-        const { target, request } = addressTo(leader, links, { ...body }, attemptMs)
-        const reply = await gateway.callAsync(target, request, attemptMs)
-        if (reply.kind !== 'undeliverable') return reply as R
+        const reply = await callLeader<Kind>(gateway, leader, { ...body }, attemptMs)
+        if (!isUndeliverable(reply)) return reply
       }
       await new Promise<void>(resolve => gateway.onTimer(retryMs, { timeUp: resolve }))
     }

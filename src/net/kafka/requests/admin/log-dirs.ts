@@ -4,7 +4,6 @@
  */
 import { resolve } from 'node:path'
 import { noActor } from '../../../../actors/controller/messages.ts'
-import type { LogDescribed } from '../../../../actors/partition/messages.ts'
 import { checkSteps } from '../../../../protocol/domain/archive.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { ResponseOf } from '../../../../protocol/api.ts'
@@ -36,8 +35,7 @@ export const handleDescribeLogDirs: Handler<'describeLogDirs'> = (exchange, requ
     })),
     request: () => ({ kind: 'describe-log', ...checkStep && { checkStep } }),
     emptyResult: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, partitionSize: 0, offsetLag: 0 }),
-    onReply: (reply, result, done) => {
-      const { errorCode, bytes, lag, archive, check } = reply as LogDescribed
+    onReply: ({ errorCode, bytes, lag, archive, check }, result, done) => {
       Object.assign(result, { errorCode, partitionSize: bytes, offsetLag: lag }, check && { check })
       if (request.withArchive && archive) {
         const { backlogMs, failure = null } = archive

@@ -1,10 +1,5 @@
 /** Metadata and DescribeTopicPartitions, served from this thread's copy of the metadata. */
-import {
-  noNode,
-  type PartitionImage,
-  type TopicImage,
-  type TopicsCreated
-} from '../../../../actors/controller/messages.ts'
+import { noNode, type PartitionImage, type TopicImage } from '../../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { internalTopic, isInternal } from '../../../../protocol/domain/internal-topics.ts'
 import { pinnedPartitions } from '../../../../protocol/domain/key-partitions.ts'
@@ -69,7 +64,7 @@ export const handleMetadata: Handler<'metadata'> = (exchange, requested, context
     timeoutMs: autoCreateMs
   } as const
   callForClient(exchange, context, context.gateway.controller, creation, autoCreateMs * 2, reply => {
-    const results = reply.kind === 'topics-created' ? (reply as TopicsCreated).results : []
+    const results = reply.kind === 'topics-created' ? reply.results : []
     chargeMutations(exchange, results, ({ partitions }) => partitions)
     const errors = new Map<string | null | undefined, number>(
       missing.map(name => [name, ErrorCode.LEADER_NOT_AVAILABLE])

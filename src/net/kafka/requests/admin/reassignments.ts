@@ -1,9 +1,4 @@
 /** Replica placement and leadership: AlterPartitionReassignments, ListPartitionReassignments and ElectLeaders. */
-import type {
-  ElectionsHeld,
-  ReassignmentsAltered,
-  ReassignmentsListed
-} from '../../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { NodeId } from '../../../../base/ids.ts'
 import type { ResponseOf } from '../../../../protocol/api.ts'
@@ -35,7 +30,7 @@ export const handleAlterPartitionReassignments: Handler<'alterPartitionReassignm
     { kind: 'alter-reassignments', partitions, allowReplicationFactorChange },
     controllerDeadlineMs(request.timeoutMs),
     (errorCode, errorMessage): Response => ({ allowReplicationFactorChange, errorCode, errorMessage, topics: [] }),
-    ({ errorCode, errorMessage, results }: ReassignmentsAltered): Response => ({
+    ({ errorCode, errorMessage, results }): Response => ({
       allowReplicationFactorChange,
       errorCode,
       errorMessage,
@@ -57,7 +52,7 @@ export const handleListPartitionReassignments: Handler<'listPartitionReassignmen
     { kind: 'list-reassignments', partitions },
     controllerDeadlineMs(request.timeoutMs),
     (errorCode, errorMessage): Response => ({ errorCode, errorMessage, topics: [] }),
-    ({ errorCode, errorMessage, partitions }: ReassignmentsListed): Response => ({
+    ({ errorCode, errorMessage, partitions }): Response => ({
       errorCode,
       errorMessage,
       topics: byTopic(partitions, ({ partition, replicas, adding, removing, waitsFor = null }) => ({
@@ -97,7 +92,7 @@ export const handleElectLeaders: Handler<'electLeaders'> = (exchange, request, c
     },
     controllerDeadlineMs(request.timeoutMs),
     failed,
-    ({ errorCode, errorMessage, results }: ElectionsHeld): Response =>
+    ({ errorCode, errorMessage, results }): Response =>
       errorCode === ErrorCode.NONE ? { topics: byTopic(results, errorEntry) } : failed(errorCode, errorMessage)
   )
   return true

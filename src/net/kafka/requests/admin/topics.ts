@@ -1,12 +1,9 @@
 /** CreateTopics, CreatePartitions and DeleteTopics, which are forwarded to the controller. */
 import type {
   NamedResult,
-  PartitionsCreated,
   PartitionsRequest,
   TopicRequest,
-  TopicResult,
-  TopicsCreated,
-  TopicsDeleted
+  TopicResult
 } from '../../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { NodeId, TopicId } from '../../../../base/ids.ts'
@@ -71,7 +68,7 @@ export const handleCreateTopics: Handler<'createTopics'> = (exchange, request, c
     { kind: 'create-topics', topics, validateOnly: request.validateOnly, timeoutMs },
     controllerDeadlineMs(timeoutMs),
     failed,
-    ({ results }: TopicsCreated) => {
+    ({ results }) => {
       if (!request.validateOnly) chargeMutations(exchange, results, ({ partitions }) => partitions)
       return succeeded(results)
     }
@@ -172,7 +169,7 @@ export const handleCreatePartitions: Handler<'createPartitions'> = (exchange, re
       { kind: 'create-partitions', topics, validateOnly: request.validateOnly, timeoutMs },
       controllerDeadlineMs(timeoutMs),
       failed,
-      ({ results }: PartitionsCreated): Response => {
+      ({ results }): Response => {
         if (!request.validateOnly) chargeMutations(exchange, results, ({ name }) => added.get(name)!)
         return { results: [...rejected, ...results] }
       }
@@ -222,7 +219,7 @@ export const handleDeleteTopics: Handler<'deleteTopics'> = (exchange, request, c
     { kind: 'delete-topics', topics },
     controllerDeadlineMs(request.timeoutMs),
     failed,
-    ({ results }: TopicsDeleted): Response => {
+    ({ results }): Response => {
       chargeMutations(exchange, results, ({ id }) => sizes.get(id) ?? 0)
       return {
         topics: [

@@ -1,5 +1,4 @@
 /** FindCoordinator, for groups and transactional ids. The first request creates the coordinators' internal topic. */
-import type { TopicsCreated } from '../../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { groupsTopic, type InternalTopic, transactionsTopic } from '../../../../protocol/domain/internal-topics.ts'
 import type { ResponseOf } from '../../../../protocol/api.ts'
@@ -53,7 +52,7 @@ export const handleFindCoordinator: Handler<'findCoordinator'> = (exchange, requ
   const creation = { kind: 'create-internal-topic', name, timeoutMs: makeTopicMs } as const
   callForClient(exchange, context, context.gateway.controller, creation, controllerDeadlineMs(makeTopicMs), reply => {
     if (reply.kind === 'undeliverable') respond('the controller is not available')
-    else respond((reply as TopicsCreated).results[0]?.errorMessage ?? `topic ${name} is being created`)
+    else respond(reply.results[0]?.errorMessage ?? `topic ${name} is being created`)
   })
   return true
 }

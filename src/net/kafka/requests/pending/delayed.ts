@@ -2,7 +2,7 @@
  * The APIs for messages that are stored but not yet visible to consumers. They query, reschedule, cancel and list
  * delayed messages, and commit or roll back half messages (the prepared messages of a two-phase send).
  */
-import type { PendingReply, PendingCommand, PendingListed } from '../../../../actors/partition/messages.ts'
+import type { PendingCommand } from '../../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { delayedList } from '../../../../protocol/apis/delayed-list.ts'
@@ -42,7 +42,7 @@ export function pendingHandler (action: PendingCommand['action']) {
       request: ({ messages }) => ({ kind: 'pending-command', action, messages, ...withContent && { withContent } }),
       emptyResult: ({ index }): Writable<PartitionResult> => ({ index, errorCode: ErrorCode.NONE }),
       onReply: (reply, result, done) => {
-        const { errorCode, messages } = reply as PendingReply
+        const { errorCode, messages } = reply
         result.errorCode = errorCode
         // The bytes of a reply are valid only during this call.
         result.messages = messages.map(entry =>
@@ -66,8 +66,7 @@ export const handleDelayedList: Handler<'delayedList'> = (exchange, { topics, fr
       limit: Math.min(Math.max(limit, 0), pageMessagesMax)
     }),
     emptyResult: ({ index }): Writable<ListResult> => ({ index, errorCode: ErrorCode.NONE }),
-    onReply: (reply, result, done) => {
-      const { kind: _kind, correlation: _correlation, ...listed } = reply as PendingListed
+    onReply: ({ kind: _kind, correlation: _correlation, ...listed }, result, done) => {
       Object.assign(result, listed)
       done()
     }

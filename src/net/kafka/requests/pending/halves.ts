@@ -1,5 +1,4 @@
 /** HalfState: lists the half messages, which a producer has prepared but has not yet committed or rolled back. */
-import type { HalfListed } from '../../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { halfState } from '../../../../protocol/apis/half-state.ts'
@@ -19,8 +18,7 @@ export const handleHalfState: Handler<'halfState'> = (exchange, { topics, inDoub
       limit: Math.min(Math.max(limit, 0), pageMessagesMax)
     }),
     emptyResult: ({ index }): Writable<StateResult> => ({ index, errorCode: ErrorCode.NONE }),
-    onReply: (reply, result, done) => {
-      const { errorCode, prepared, inDoubt, messages } = reply as HalfListed
+    onReply: ({ errorCode, prepared, inDoubt, messages }, result, done) => {
       Object.assign(result, { errorCode, prepared, inDoubt, messages })
       done()
     }

@@ -1,12 +1,5 @@
 /** ListOffsets, OffsetForLeaderEpoch, DeleteRecords and DescribeProducers: the offsets and producers of partitions. */
-import {
-  type DamageSeen,
-  type EpochEnded,
-  type ListedOffset,
-  offsetQuery,
-  type ProducersDescribed,
-  type RecordsDeleted
-} from '../../../../actors/partition/messages.ts'
+import { type DamageSeen, offsetQuery } from '../../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { describeProducers } from '../../../../protocol/apis/describe-producers.ts'
@@ -57,8 +50,7 @@ export const handleListOffsets: Handler<'listOffsets'> = (
     ofEmpty: ({ timestamp }, result) => {
       if (boundaries.includes(timestamp)) result.offset = 0
     },
-    onReply: (reply, result, done, actor) => {
-      const { errorCode, offset, leaderEpoch, plan, timestamp = -1 } = reply as ListedOffset
+    onReply: ({ errorCode, offset, leaderEpoch, plan, timestamp = -1 }, result, done, actor) => {
       // Before version 5, clients give up on OFFSET_NOT_AVAILABLE, so they get another error on which they retry.
       result.errorCode = errorCode === ErrorCode.OFFSET_NOT_AVAILABLE && exchange.version < 5
         ? ErrorCode.LEADER_NOT_AVAILABLE
@@ -88,8 +80,7 @@ export const handleOffsetForLeaderEpoch: Handler<'offsetForLeaderEpoch'> = (exch
     topics,
     request: ({ leaderEpoch, currentLeaderEpoch }) => ({ kind: 'epoch-end', leaderEpoch, currentLeaderEpoch }),
     emptyResult: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, leaderEpoch: -1, endOffset: -1 }),
-    onReply: (reply, result, done) => {
-      const { errorCode, leaderEpoch, endOffset } = reply as EpochEnded
+    onReply: ({ errorCode, leaderEpoch, endOffset }, result, done) => {
       Object.assign(result, { errorCode, leaderEpoch, endOffset })
       done()
     }
@@ -113,8 +104,7 @@ export const handleDescribeProducers: Handler<'describeProducers'> = (exchange, 
     }),
     // Kafka's tool for hanging transactions scans all topics, so internal ones return an empty list, not an error.
     ofEmpty: () => {},
-    onReply: (reply, result, done) => {
-      const { errorCode, producers } = reply as ProducersDescribed
+    onReply: ({ errorCode, producers }, result, done) => {
       result.errorCode = errorCode
       result.activeProducers = producers.map(({ transactionStart, coordinatorTerm, ...producer }) => ({
         ...producer,
@@ -133,8 +123,7 @@ export const handleDeleteRecords: Handler<'deleteRecords'> = (exchange, { topics
     topics,
     request: ({ offset }) => ({ kind: 'delete-records', offset, onlyFreesSpace }),
     emptyResult: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, lowWatermark: -1 }),
-    onReply: (reply, result, done) => {
-      const { errorCode, logStartOffset } = reply as RecordsDeleted
+    onReply: ({ errorCode, logStartOffset }, result, done) => {
       result.errorCode = errorCode
       result.lowWatermark = logStartOffset
       done()

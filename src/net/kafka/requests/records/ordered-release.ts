@@ -2,9 +2,7 @@
  * Handles OrderedRelease, which frees an ordered topic's message groups to move to other partitions. The client asks
  * for one step at a time, and each is passed to the controller, to a partition or to the group coordinators.
  */
-import { noActor, type SlotsReleased, type TopicImage } from '../../../../actors/controller/messages.ts'
-import type { GroupsListed } from '../../../../actors/coordinator/groups/messages.ts'
-import type { SlotsFenced } from '../../../../actors/partition/messages.ts'
+import { noActor, type TopicImage } from '../../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { groupsTopic, isInternal } from '../../../../protocol/domain/internal-topics.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
@@ -29,7 +27,7 @@ export const handleOrderedRelease: Handler<'orderedRelease'> = (exchange, reques
   else if (step === ReleaseStep.groups) listGroups(exchange, context)
   else if (step === ReleaseStep.begin || step === ReleaseStep.finish) {
     const what = step === ReleaseStep.begin ? { oldProducersStopped } : { finishes: generation }
-    askController<SlotsReleased, Response>(
+    askController<'release-slots', Response>(
       exchange,
       context,
       { kind: 'release-slots', topicId: topic.id, ...what },
@@ -54,7 +52,7 @@ function fence (
   if (target === undefined || target.actor === noActor || generation > (topic.slotRelease?.generation ?? 0)) {
     return exchange.respond({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   }
-  askOne<SlotsFenced, Response>(
+  askOne<'fence-slots', Response>(
     exchange,
     context,
     target.actor,
@@ -73,12 +71,14 @@ function listGroups (exchange: Exchange, context: RequestContext): void {
   )
   const requests = led.map(({ target }) => ({ target, body: { kind: 'list-groups', states: [], types: [] } as const }))
   askSeveral(exchange, context, requests, deadlineMs, (replies): Response => {
-    if (replies.some(({ kind }) => kind === 'undeliverable')) return { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }
+    if (!replies.every(reply => reply.kind !== 'undeliverable')) {
+      return { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }
+    }
     return {
       errorCode: ErrorCode.NONE,
       partitions: partitions.length,
       coordinated: led.map(({ index }) => index),
-      groups: replies.flatMap(reply => (reply as GroupsListed).groups.map(({ groupId }) => groupId))
+      groups: replies.flatMap(reply => reply.groups.map(({ groupId }) => groupId))
     }
   })
 }

@@ -59,7 +59,7 @@ export const handleOrderedSlots: Handler<'orderedSlots'> = (
     if (slots.length === 0 ? canServe(topic, generationMin) : !partitions.includes(-1)) {
       exchange.respond({ errorCode: ErrorCode.NONE, partitions, generation: topic.slotRelease?.generation ?? 0 })
     } else {
-      askController<SlotsAssigned, object>(
+      askController<'assign-slots', object>(
         exchange,
         context,
         { kind: 'assign-slots', topicId: topic.id, slots, namesGeneration: generationMin >= 0 },

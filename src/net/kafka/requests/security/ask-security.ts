@@ -1,10 +1,5 @@
 /** The common steps of the handlers for users, ACLs and quotas: reading current tables, and audited changes. */
-import type {
-  Outcome,
-  SecurityAltered,
-  SecurityResult,
-  SecuritySynced
-} from '../../../../actors/controller/messages.ts'
+import type { Outcome, SecurityAltered, SecurityResult } from '../../../../actors/controller/messages.ts'
 import { aclText, resourceText } from '../../../../protocol/domain/acl.ts'
 import { ErrorCode, errorName } from '../../../../protocol/domain/error-code.ts'
 import { encodeInPlace } from '../../../../base/encoding/msgpack.ts'
@@ -62,8 +57,7 @@ export function respondWithQuotas (
     if (security !== undefined || metadata.cluster.hasQuotas !== true) return respond(security?.tables)
     callForClient(exchange, context, controller, { kind: 'sync-security', version: 0 }, readMs, reply => {
       if (reply.kind !== 'security-synced') return exchange.respond(noResponse)
-      const { tables } = reply as SecuritySynced
-      respond(tables && SecurityTables.unpack(tables))
+      respond(reply.tables && SecurityTables.unpack(reply.tables))
     })
   })
 }

@@ -2,15 +2,8 @@
 import { clusterResource, resourceText, ResourceType } from '../../../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { mergeTraffic } from '../../../../protocol/domain/traffic.ts'
-import type { RequestBody } from '../../../../runtime/actor.ts'
-import {
-  type AuditListed,
-  busiestFirst,
-  type ClientsRequest,
-  type ConnectionClosed,
-  type ConnectionsListed,
-  type TrafficListed
-} from '../../../gateway/client-reports.ts'
+import type { BodyOf, ReplyOf } from '../../../gateway/actor-request.ts'
+import { busiestFirst, type ClientsRequest } from '../../../gateway/client-reports.ts'
 import type { Handler, RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { askSeveral } from '../ask-several.ts'
@@ -29,16 +22,16 @@ const notFound = {
 const threadsOf = ({ options, gateway }: RequestContext) => options.security?.networkActors ?? [gateway.self]
 const bounded = (limit: number, limitMax: number): number => Math.max(0, Math.min(limit, limitMax))
 
-function askThreads<Reply> (
+function askThreads<Kind extends ClientsRequest['kind']> (
   exchange: Exchange,
   context: RequestContext,
-  body: RequestBody<ClientsRequest>,
-  fieldsOf: (replies: readonly Reply[], threads: readonly number[]) => object
+  body: BodyOf<Kind>,
+  fieldsOf: (replies: ReadonlyArray<ReplyOf<Kind>>, threads: readonly number[]) => object
 ): true {
   exchange.session.holdForLargeResponse()
   const threads = threadsOf(context)
   const requests = threads.map(target => ({ target, body: { ...body } }))
-  askSeveral(
+  askSeveral<Kind>(
     exchange,
     context,
     requests,
@@ -46,20 +39,20 @@ function askThreads<Reply> (
     replies =>
       replies.some(({ kind }) => kind === 'undeliverable')
         ? noResponse
-        : { errorCode: ErrorCode.NONE, ...fieldsOf(replies as readonly Reply[], threads) }
+        : { errorCode: ErrorCode.NONE, ...fieldsOf(replies as ReadonlyArray<ReplyOf<Kind>>, threads) }
   )
   return true
 }
 
 export const handleListConnections: Handler<'listConnections'> = (exchange, request, context) => {
   if (request.trafficOnly) {
-    return askThreads<TrafficListed>(exchange, context, { kind: 'list-traffic', search: request.search }, replies => ({
+    return askThreads(exchange, context, { kind: 'list-traffic', search: request.search }, replies => ({
       traffic: mergeTraffic(replies.map(({ traffic }) => traffic))
     }))
   }
   const limit = bounded(request.limit, connectionsMax)
   const body = { kind: 'list-connections', search: request.search, limit } as const
-  return askThreads<ConnectionsListed>(exchange, context, body, (replies, threads) => ({
+  return askThreads(exchange, context, body, (replies, threads) => ({
     total: replies.reduce((sum, { total }) => sum + total, 0),
     connections: replies.flatMap(({ connections }, at) =>
       connections.map(entry => ({ ...entry, thread: threads[at]! }))
@@ -78,7 +71,7 @@ export const handleCloseConnection: Handler<'closeConnection'> = (exchange, { th
   exchange.outlivesClient = true
   askSeveral(exchange, context, [{ target, body: { kind: 'close-connection', id } }], threadDeadlineMs, ([reply]) => {
     if (reply!.kind === 'undeliverable') return noResponse
-    const { connection } = reply as ConnectionClosed
+    const { connection } = reply!
     if (connection === undefined) return notFound
     context.gateway.audit.change(exchange.session.caller, {
       api: exchange.api.name,
@@ -95,7 +88,7 @@ export const handleListAudit: Handler<'listAudit'> = (exchange, { event, search,
     return reject(exchange, ErrorCode.SECURITY_DISABLED, 'security.mode is off on this broker, so it has no audit log')
   }
   const limit = bounded(wanted, linesMax)
-  return askThreads<AuditListed>(exchange, context, { kind: 'list-audit', event, search, limit }, replies => ({
+  return askThreads(exchange, context, { kind: 'list-audit', event, search, limit }, replies => ({
     lines: replies.flatMap(({ lines }) => lines).sort().reverse().slice(0, limit)
   }))
 }

@@ -7,7 +7,6 @@ import { checkLogins, reviewPrincipals } from '../../../../security/login-checks
 import { secretFingerprint } from '../../../../security/secret-fingerprint.ts'
 import { retryOwnerWarnings } from '../../../gateway/owner-warnings.ts'
 import { spellingProblem } from '../../../../security/subject-spelling.ts'
-import type { SecurityReported } from '../../../gateway/security-report.ts'
 import type { Handler, RequestContext } from '../../request-context.ts'
 import { askSeveral } from '../ask-several.ts'
 import { reject } from '../reject.ts'
@@ -103,12 +102,11 @@ export const handleSecurityStatus: Handler<'securityStatus'> = (exchange, _reque
   const threads = security?.networkActors ?? [context.gateway.self]
   exchange.session.holdForLargeResponse()
   const requests = threads.map(target => ({ target, body: { kind: 'report-security' } as const }))
-  askSeveral(exchange, context, requests, threadDeadlineMs, replies => {
+  askSeveral(exchange, context, requests, threadDeadlineMs, reports => {
     // Fail unless every thread has replied, because a partial status could miss a client that is still anonymous.
-    if (replies.some(({ kind }) => kind !== 'security-reported')) {
+    if (!reports.every(report => report.kind === 'security-reported')) {
       return { errorCode: ErrorCode.REQUEST_TIMED_OUT, errorMessage: 'a thread of the broker did not respond; retry' }
     }
-    const reports = replies as readonly SecurityReported[]
     const { logins, faults, warnings = [] } = reviewLogins(context)
     const { tls, clusterSecrets, problems } = security?.files.current ?? {}
     return {

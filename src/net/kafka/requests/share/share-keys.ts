@@ -28,7 +28,7 @@ export const handleDescribeShareKeys: Handler<'describeShareKeys'> = (
     request: () => ({ kind: 'share-describe-keys', groupId, keysMax }),
     emptyResult: ({ index }) => ({ index, errorCode: ErrorCode.NONE }),
     onReply: (reply, result, done) => {
-      Object.assign(result, fieldsOf(reply as ShareKeysDescribed))
+      Object.assign(result, fieldsOf(reply))
       done()
     }
   })

@@ -1,5 +1,4 @@
 /** ListTransactions. A broker lists only the transactions that it coordinates, and clients ask every broker. */
-import type { TransactionsListed } from '../../../../actors/coordinator/transactions/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { Pattern } from '../../../../base/text/pattern.ts'
 import type { ResponseOf } from '../../../../protocol/api.ts'
@@ -39,7 +38,7 @@ export const handleListTransactions: Handler<'listTransactions'> = (exchange, re
     body: { kind: 'list-transactions', states: known, openForMs } as const
   }))
   collectReplies(exchange, context, requests, deadlineMs, replies => {
-    const listed = replies.filter(reply => reply.kind !== 'undeliverable') as TransactionsListed[]
+    const listed = replies.filter(reply => reply.kind !== 'undeliverable')
     const errorCode = listed.length < replies.length ? ErrorCode.COORDINATOR_NOT_AVAILABLE : ErrorCode.NONE
     // This filter can be long, so it is not sent to each coordinator.
     const wanted = new Set(producerIdsFilter)

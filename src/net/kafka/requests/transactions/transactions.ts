@@ -2,15 +2,11 @@
  * The transaction APIs. The handlers convert topic names to ids. The coordinator replies with the error codes of the
  * newest protocol version, and the handlers map them to codes that the client's version knows.
  */
-import { noActor, type ProducerIdAllocated, type TopicImage } from '../../../../actors/controller/messages.ts'
+import { noActor, type TopicImage } from '../../../../actors/controller/messages.ts'
 import type {
   DescribedTransaction,
   EndTransaction,
-  Participants,
-  ProducerReady,
-  TransactionDecided,
-  TransactionJoined,
-  TransactionsDescribed
+  Participants
 } from '../../../../actors/coordinator/transactions/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { groupPartition } from '../../../../protocol/domain/group-partition.ts'
@@ -22,8 +18,7 @@ import type { addPartitionsToTxn } from '../../../../protocol/apis/add-partition
 import type { describeTransactions } from '../../../../protocol/apis/describe-transactions.ts'
 import type { endTxn } from '../../../../protocol/apis/end-txn.ts'
 import type { initProducerId } from '../../../../protocol/apis/init-producer-id.ts'
-import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
-import type { ActorRequest } from '../../../gateway/actor-request.ts'
+import { type AnswerTo, type BodyOf, isUndeliverable, type ReplyOf } from '../../../gateway/actor-request.ts'
 import type { Exchange, Session } from '../../session.ts'
 import type { Handler, RequestContext } from '../../request-context.ts'
 import { controllerDeadlineMs } from '../ask-controller.ts'
@@ -93,25 +88,23 @@ function coordinatorOf (
   return target === noActor ? { errorCode: ErrorCode.NOT_COORDINATOR } : { target }
 }
 
-function askCoordinator<R extends ProducerReady | TransactionJoined | TransactionDecided, Response> (
+function askCoordinator<Kind extends 'init-producer' | 'join-transaction' | 'end-transaction', Response> (
   exchange: Exchange,
   context: RequestContext,
-  body: ActorRequest & { readonly transactionalId: string },
+  body: BodyOf<Kind> & { readonly transactionalId: string },
   failed: (errorCode: number) => Response,
-  succeeded: (reply: R) => Response,
+  succeeded: (reply: ReplyOf<Kind>) => Response,
   /** Handles a request that the coordinator suspects is stale. By default, the connection is closed. */
   onLate?: () => void
 ): void {
   const found = coordinatorOf(body.transactionalId, context)
   if ('errorCode' in found) return exchange.respond(failed(found.errorCode))
-  callForClient(exchange, context, found.target, body, deadlineMs, reply => {
-    if (reply.kind === 'undeliverable') {
-      return exchange.respond(failed(coordinatorError(undeliverableCode(reply as Undeliverable))))
-    }
-    const { errorCode } = reply as R
+  callForClient<Kind>(exchange, context, found.target, body, deadlineMs, reply => {
+    if (isUndeliverable(reply)) return exchange.respond(failed(coordinatorError(undeliverableCode(reply))))
+    const { errorCode } = reply
     if (errorCode === ErrorCode.NETWORK_EXCEPTION && onLate !== undefined) return onLate()
     closeIfLate(exchange, errorCode)
-    exchange.respond(succeeded(reply as R))
+    exchange.respond(succeeded(reply))
   })
 }
 
@@ -158,7 +151,7 @@ export const handleInitProducerId: Handler<'initProducerId'> = (exchange, reques
       { kind: 'allocate-producer-id' },
       deadlineMs,
       failed,
-      ({ errorCode, producerId }: ProducerIdAllocated): Response => ({
+      ({ errorCode, producerId }): Response => ({
         errorCode,
         producerId,
         producerEpoch: errorCode === ErrorCode.NONE ? 0 : -1
@@ -176,7 +169,7 @@ export const handleInitProducerId: Handler<'initProducerId'> = (exchange, reques
         context,
         { kind: 'init-producer', ...fields, ...isConnectionLive && { isConnectionLive } },
         failed,
-        ({ errorCode, producerId, epoch }: ProducerReady): Response => {
+        ({ errorCode, producerId, epoch }): Response => {
           if (errorCode !== ErrorCode.NONE) return failed(errorCode)
           // The client has proved that it still uses this older connection. Remember that to skip the `closeFollowsMs`
           // wait next time, because Flink sends such a request at each checkpoint.
@@ -199,7 +192,7 @@ export const handleAddPartitionsToTxn: Handler<'addPartitionsToTxn'> = (exchange
   type Response = ResponseOf<typeof addPartitionsToTxn>
   const requested = exchange.version < 4 ? [{ ...request, verifyOnly: false }] : request.transactions
   const results: TopicResults[] = []
-  const requests: Addressed[] = []
+  const requests: Array<Addressed<'join-transaction'>> = []
   /** For each entry of `requests`, the index of its transaction in `requested`. */
   const parts: number[] = []
   for (const [at, one] of requested.entries()) {
@@ -263,11 +256,11 @@ function participantsOf (
 function joinedTopics (
   exchange: Exchange,
   topics: RequestedTopics,
-  reply: Reply,
+  reply: AnswerTo<'join-transaction'>,
   { metadata }: RequestContext
 ): TopicResults {
   if (reply.kind === 'undeliverable') return resultsForAll(topics, () => ErrorCode.COORDINATOR_NOT_AVAILABLE)
-  const { errorCode, missing } = reply as TransactionJoined
+  const { errorCode, missing } = reply
   closeIfLate(exchange, errorCode)
   const absent = new Set(missing.flatMap(([id, partitions]) => partitions.map(partition => `${id}/${partition}`)))
   const absentCode = exchange.version < newErrors.addPartitionsToTxn.abortable
@@ -297,7 +290,7 @@ export const handleAddOffsetsToTxn: Handler<'addOffsetsToTxn'> = (exchange, requ
       context,
       { kind: 'join-transaction', ...requester(exchange, request), topics, adds: true, waitMs },
       respond,
-      ({ errorCode }: TransactionJoined) => respond(errorCode)
+      ({ errorCode }) => respond(errorCode)
     )
   }
   if (context.gateway.coordinators.isMissing) makeOffsetsTopic(exchange, context, join)
@@ -331,7 +324,7 @@ export const handleEndTxn: Handler<'endTxn'> = (exchange, request, context) => {
       raisesEpoch: exchange.version >= 5
     },
     failed,
-    ({ errorCode, producerId, epoch }: TransactionDecided): Response =>
+    ({ errorCode, producerId, epoch }): Response =>
       errorCode === ErrorCode.NONE ? { errorCode, producerId, producerEpoch: epoch } : failed(errorCode)
   )
   return true
@@ -365,7 +358,7 @@ export const handleDescribeTransactions: Handler<'describeTransactions'> = (exch
     const entries = new Map<string, Response['transactions'][number]>()
     for (const reply of replies) {
       if (reply.kind !== 'undeliverable') {
-        for (const one of (reply as TransactionsDescribed).transactions) entries.set(one.transactionalId, entryOf(one))
+        for (const one of reply.transactions) entries.set(one.transactionalId, entryOf(one))
       }
     }
     const missing = new Set(requested.flatMap(([, ids]) => ids))

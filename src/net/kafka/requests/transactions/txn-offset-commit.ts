@@ -1,5 +1,4 @@
 /** TxnOffsetCommit: offsets that take effect when the producer's transaction commits. */
-import type { OffsetsCommitted } from '../../../../actors/coordinator/groups/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { txnOffsetCommit } from '../../../../protocol/apis/txn-offset-commit.ts'
@@ -52,7 +51,7 @@ export const handleTxnOffsetCommit: Handler<'txnOffsetCommit'> = (exchange, requ
     },
     groupDeadlineMs,
     errorCode => respond(() => errorCode),
-    ({ errorCodes }: OffsetsCommitted) => {
+    ({ errorCodes }) => {
       closeIfLate(exchange, errorCodes[0] ?? ErrorCode.NONE)
       return respond(offsets.isLost() ? () => ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : part => errorCodes[part]!)
     },

@@ -4,11 +4,9 @@
  * checks that no coordinator still knows the transaction.
  */
 import { noActor } from '../../../../actors/controller/messages.ts'
-import type { TransactionAborted } from '../../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { writeTxnMarkers } from '../../../../protocol/apis/write-txn-markers.ts'
-import type { Undeliverable } from '../../../../runtime/actor.ts'
 import { noPartition, openPartition } from '../../../gateway/metadata-cache.ts'
 import type { Handler } from '../../request-context.ts'
 import { type Addressed, askSeveral } from '../ask-several.ts'
@@ -17,7 +15,7 @@ import { undeliverableCode } from '../undeliverable.ts'
 const deadlineMs = 30_000
 
 export const handleWriteTxnMarkers: Handler<'writeTxnMarkers'> = (exchange, { markers }, context) => {
-  const requests: Addressed[] = []
+  const requests: Array<Addressed<'abort-transaction'>> = []
   /** The partition results in the response. `requested[i]` gets the error code from the reply to `requests[i]`. */
   const requested: Array<{ errorCode: number }> = []
   const results = markers.map(
@@ -51,8 +49,8 @@ export const handleWriteTxnMarkers: Handler<'writeTxnMarkers'> = (exchange, { ma
   askSeveral(exchange, context, requests, deadlineMs, (replies): ResponseOf<typeof writeTxnMarkers> => {
     for (const [i, reply] of replies.entries()) {
       requested[i]!.errorCode = reply.kind === 'undeliverable'
-        ? undeliverableCode(reply as Undeliverable)
-        : (reply as TransactionAborted).errorCode
+        ? undeliverableCode(reply)
+        : reply.errorCode
     }
     return { markers: results }
   })
