@@ -3,10 +3,11 @@ import type { Test } from 'tap'
 import { timingOf } from '../../src/client/schedule-timing.ts'
 import { resultsBytesMax, resultsMax } from '../../src/jobs/storage/bounds.ts'
 import { MySQLConnection } from '../../src/jobs/mysql/connection.ts'
+import { MySQLPuts } from '../../src/jobs/mysql/puts.ts'
 import { MySQLStorage } from '../../src/jobs/mysql/storage.ts'
 import { now } from '../../src/jobs/mysql/tables.ts'
 import { featureConformance } from './features/conformance.ts'
-import { deleted, end, hourMs, kicked, resultOf, take } from './features/kit.ts'
+import { deleted, end, hourMs, resultOf, take } from './features/kit.ts'
 import { sharedFeatures, type SharedSubject } from './features/shared.ts'
 import { newJob } from './kit.ts'
 import { Detour, type MySQLServer } from './mysql-server.ts'
@@ -46,7 +47,7 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
     Number((await database.rows(`SELECT (${expression}) AS found`))[0]!['found'])
   /** The tests share their tables, because creating them takes longer than most tests. */
   const start = async (t: Test): Promise<SharedSubject> => {
-    await (await open(t)).put([newJob('a', { keepMs: 1 })])
+    await open(t)
     for (const table of tables) await database.run(`DELETE FROM ${table}`)
     const counts = ['jobs', 'results', 'flows', 'debounces'].map(name => `(SELECT COUNT(*) FROM ${prefix}_${name})`)
     const totals = `(SELECT COALESCE(ABS(SUM(results)) + ABS(SUM(bytes)), 0) FROM ${prefix}_totals)`
@@ -113,6 +114,24 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
     t.equal(await storage.finish({ id: root, topic: 'b' }, undefined, deleted), true)
     await storage.sweep(['b'])
     t.equal(await subject.leftovers(), 0)
+  })
+
+  t.test('a put finds a result that is stored between its check and its insert', async t => {
+    await start(t)
+    const storage = await open(t)
+    const [id] = await storage.put([newJob('a', { uniqueId: 'x', keepMs: hourMs })])
+    await end(storage, (await take(storage, 'a'))[0], deleted)
+    const { findUnique } = MySQLPuts.prototype
+    let hasMissed = false
+    t.capture(MySQLPuts.prototype, 'findUnique', async function (this: MySQLPuts, session, topic, uniqueId) {
+      const found = await findUnique.call(this, session, topic, uniqueId)
+      if (hasMissed || found === undefined) return found
+      hasMissed = true
+      return undefined
+    })
+    const others = Array.from({ length: 150 }, (_, index) => newJob('a', { uniqueId: String(index) }))
+    t.equal((await storage.put([...others, newJob('a', { uniqueId: 'x' })])).at(-1), id)
+    t.match((await storage.counts()).get('a'), { ready: others.length })
   })
 
   t.test('lost responses: a flow is put once, a child finishes once, and a tick runs once', async t => {
@@ -212,66 +231,5 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
     }
     await Promise.all([1, 2].map(() => storage.put([newJob('a')])))
     t.match((await storage.counts()).get('a'), { ready: 2 })
-  })
-
-  t.test('a user who cannot add control keeps the rest, and obeys pauses once it is added', async t => {
-    await database.run('CREATE DATABASE limited')
-    await database.run('CREATE USER limited@localhost')
-    await database.run('GRANT SELECT, INSERT, UPDATE, DELETE ON limited.* TO limited@localhost')
-    const rootUrl = server.url.replace('/test?', '/limited?')
-    const root = await (await open(t, rootUrl, 'own')).putFlow(pair, 'fail')
-    await database.run('DROP TABLE limited.own_pauses, limited.own_debounces')
-    await database.run(`ALTER TABLE limited.own_jobs
-      DROP stack, DROP stack_bytes, DROP trace, DROP keep_failed_ms, DROP debounce_key`)
-    const warnings = t.capture(process, 'emitWarning', () => {})
-    const limited = await open(t, rootUrl.replace('root', 'limited'), 'own')
-    const refusal = { code: 'STORAGE_FAILED', message: /pauses, debounceId, .* the rights CREATE and ALTER/ }
-    t.match(warnings(), [{ args: [refusal.message, 'RingMQWarning'] }])
-    await t.rejects(limited.setPaused('a', true), refusal)
-    for (const more of [{ debounceId: 'd' }, { keepFailedMs: 1 }]) {
-      await t.rejects(limited.put([newJob('a', more)]), refusal)
-    }
-    await end(limited, (await take(limited, 'a'))[0], { to: 'buried', error: 'broken', stack: 'ignored' })
-    t.same([(await limited.failed('b', 9)).length, await limited.cancel(root)], [1, 'cancelled'])
-    await limited.put([newJob('a', { trace: 'ignored', keepMs: hourMs })])
-
-    await (await open(t, rootUrl, 'own')).setPaused('a', true)
-    t.same(await take(limited, 'a'), [])
-    await limited.setPaused('a', false)
-    t.equal((await take(limited, 'a', 9)).length, 1)
-  })
-
-  t.test('a program that could not add the columns notices when another one upgrades the tables', async t => {
-    await open(t, server.url, 'old')
-    await database.run(`ALTER TABLE old_jobs DROP kind, DROP keep_ms, DROP is_run, DROP last_error, DROP progress,
-      MODIFY state ENUM('delayed', 'ready', 'reserved', 'buried') CHARACTER SET ascii NOT NULL`)
-    await database.run(
-      'ALTER TABLE old_jobs DROP stack, DROP stack_bytes, DROP trace, DROP keep_failed_ms, DROP debounce_key'
-    )
-    await database.run('CREATE USER worker@localhost')
-    await database.run('CREATE DATABASE older')
-    await database.run('RENAME TABLE old_jobs TO older.old_jobs, old_about TO older.old_about')
-    await database.run('GRANT SELECT, INSERT, UPDATE, DELETE ON older.* TO worker@localhost')
-    const rootUrl = server.url.replace('/test?', '/older?')
-    const warnings = t.capture(process, 'emitWarning', () => {})
-    const limited = await open(t, rootUrl.replace('root', 'worker'), 'old')
-    t.match(warnings(), [
-      { args: [/last errors, .* are not stored until this statement has run/, 'RingMQWarning'] },
-      { args: [/pauses, debounceId, .* the rights CREATE and ALTER/, 'RingMQWarning'] },
-      { args: [/until this user can write the table `old_receipts`/, 'RingMQWarning'] }
-    ])
-    await t.rejects(limited.putFlow(pair, 'fail'), { code: 'STORAGE_FAILED', message: /ALTER TABLE .* denied/ })
-    const [plain] = await limited.put([newJob('c')])
-    await end(limited, (await take(limited, 'c'))[0], { ...kicked, error: 'ignored' } as typeof kicked)
-    t.same(await limited.status(plain!), { state: 'pending' })
-
-    const storage = await open(t, rootUrl, 'old')
-    await end(storage, (await take(storage, 'c'))[0], { to: 'buried', error: 'broken' })
-    t.same([await storage.listSchedules(), await storage.status(999)], [[], { state: 'unknown' }])
-    t.equal(await numberOf('SELECT version FROM older.old_about'), 1, 'last errors and reads raise nothing')
-    const root = await storage.putFlow(pair, 'fail')
-    t.equal(await numberOf('SELECT version FROM older.old_about'), 2)
-    await end(limited, (await take(storage, 'a'))[0], resultOf('x'))
-    t.match(await take(limited, 'b'), [{ id: root }])
   })
 }

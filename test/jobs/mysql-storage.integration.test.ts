@@ -13,6 +13,7 @@ import { MySQLStorage } from '../../src/jobs/mysql/storage.ts'
 import type { StoredJob } from '../../src/jobs/storage/storage.ts'
 import { OutageProxy } from '../support/outage-proxy.ts'
 import { until } from '../support/until.ts'
+import { besideRelease } from './beside-release.ts'
 import { conformance } from './conformance.ts'
 import { everyCall } from '../trials/storages/load.ts'
 import { claim, newJob } from './kit.ts'
@@ -42,6 +43,7 @@ t.test(usualProduct, options, async t => {
     }
   }, 15)
   releasedSchedules(t, library => new library.MySQLStorage({ url: server.url, prefix: 'schedules' }))
+  besideRelease(t, library => new library.MySQLStorage({ url: server.url, prefix: 'beside' }))
   mysqlFeatures(t, server)
 
   t.test('the response to a commit is lost: the call gets its result, and a claim no job that has expired', async t => {
@@ -100,7 +102,7 @@ t.test(usualProduct, options, async t => {
     await server.database.run('CREATE DATABASE strict')
     await open(t, server.url.replace('/test?', '/strict?'), 'lost')
     await server.database.run('CREATE USER limited_lost@localhost')
-    for (const table of ['jobs', 'about', 'pauses', 'debounces']) {
+    for (const table of ['jobs', 'about', 'results', 'totals', 'flows', 'schedules', 'pauses', 'debounces']) {
       await server.database.run(`GRANT ALL ON strict.lost_${table} TO limited_lost@localhost`)
     }
     const detour = await Detour.open(t, server)
@@ -296,33 +298,49 @@ t.test(usualProduct, options, async t => {
     t.match((await storage.counts()).get('a'), { ready: 5 })
   })
 
-  t.test('new tables are complete, and older ones work without the right to alter them', async t => {
-    await server.database.run('CREATE USER app@localhost')
-    await server.database.run('CREATE DATABASE shop')
-    await server.database.run('GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON shop.* TO app@localhost')
+  t.test('new tables need CREATE, old ones need ALTER, and tables that are up to date need neither', async t => {
+    const { database } = server
+    await database.run('CREATE USER app@localhost')
+    await database.run('CREATE DATABASE shop')
+    await database.run('GRANT SELECT, INSERT, UPDATE, DELETE ON shop.* TO app@localhost')
     const rootUrl = server.url.replace('/test?', '/shop?')
     const appUrl = rootUrl.replace('root', 'app')
-    const unique = newJob('a', { uniqueId: 'x' })
-    t.strictSame(await (await open(t, appUrl, 'own')).put([unique, unique]), [1, 1])
+    const lacks = (privilege: string): { code: string, message: RegExp } => ({
+      code: 'STORAGE_FAILED',
+      message: new RegExp(`prefix own .*${privilege} command denied.*with the privileges CREATE and ALTER`)
+    })
+    await t.rejects(open(t, appUrl, 'own'), lacks('CREATE'))
+    await database.run('GRANT CREATE ON shop.* TO app@localhost')
+    await (await open(t, appUrl, 'own')).put([newJob('a')])
 
-    await server.database.run('ALTER TABLE shop.own_jobs DROP KEY by_unique_id, DROP unique_id, DROP crashes')
-    const warnings = t.capture(process, 'emitWarning', () => {})
+    await database.run('DROP TABLE shop.own_results, shop.own_flows, shop.own_pauses')
+    await database.run(`ALTER TABLE shop.own_jobs DROP KEY by_unique_id, DROP unique_id, DROP crashes, DROP kind,
+      DROP keep_ms, DROP is_run, DROP last_error, DROP progress, DROP postponements,
+      MODIFY state ENUM('delayed', 'ready', 'reserved', 'buried') CHARACTER SET ascii NOT NULL`)
+    await database.run('UPDATE shop.own_about SET version = 1')
+    await t.rejects(open(t, appUrl, 'own'), lacks('ALTER'))
+    t.same(await database.rows('SELECT version FROM shop.own_about'), [{ version: 1 }])
+    await Promise.all(Array.from({ length: 5 }, async () => await open(t, rootUrl, 'own')))
+
+    await database.run('REVOKE CREATE ON shop.* FROM app@localhost')
     const limited = await open(t, appUrl, 'own')
-    t.match(warnings(), [
-      { args: [/ALTER TABLE `own_jobs` ADD crashes/, 'RingMQWarning'] },
-      { args: [/ADD unique_id/, 'RingMQWarning'] }
-    ])
-    const [job] = await claim(limited, ['a'])
-    t.equal(job!.crashes, undefined)
-    t.equal(await limited.finish(job!, 'token', { to: 'ready', delayMs: 0, postpone: true }), true)
-    await t.rejects(limited.put([unique]), { code: 'STORAGE_FAILED', message: /ALTER TABLE .* denied/ })
+    t.match(await limited.find(1), { state: 'ready', crashes: 0 })
+    const root = await limited.putFlow([{ ...newJob('b'), parent: 1 }, newJob('b', { uniqueId: 'x' })], 'fail')
+    t.strictSame(await limited.put([newJob('b', { uniqueId: 'x' })]), [root])
+  })
 
-    t.match(
-      await (await open(t, rootUrl, 'own')).find(1),
-      { attempts: 0, crashes: 0 },
-      'a program with the right adds the columns'
-    )
-    t.equal(new Set(await limited.put([unique, unique])).size, 1)
+  t.test('a user who cannot read one of the tables is refused at the start', async t => {
+    await server.database.run('CREATE DATABASE partial')
+    const rootUrl = server.url.replace('/test?', '/partial?')
+    await open(t, rootUrl, 'own')
+    await server.database.run('CREATE USER few@localhost')
+    for (const table of ['jobs', 'about', 'pauses', 'debounces', 'receipts']) {
+      await server.database.run(`GRANT ALL ON partial.own_${table} TO few@localhost`)
+    }
+    await t.rejects(open(t, rootUrl.replace('root', 'few'), 'own'), {
+      code: 'STORAGE_FAILED',
+      message: /own_results.*grant every user SELECT, INSERT, UPDATE and DELETE/
+    })
   })
 
   t.test('while the server takes no writes, as in a failover, a call tries again on new connections', async t => {
@@ -338,15 +356,24 @@ t.test(usualProduct, options, async t => {
     t.strictSame(await putting, [1])
   })
 
-  t.test('a backup delays the new columns, but not the start', async t => {
+  t.test('an upgrade waits for a backup, and tables that are up to date do not', async t => {
     await open(t, server.url, 'backup')
+    const duringBackup = async (work: () => Promise<unknown>): Promise<unknown> =>
+      await server.database.transact(async backup => {
+        await backup.rows('SELECT COUNT(*) FROM backup_jobs')
+        return await work()
+      })
+    await duringBackup(async () => await open(t, server.url, 'backup'))
+
     await server.database.run('ALTER TABLE backup_jobs DROP crashes')
-    const warnings = t.capture(process, 'emitWarning', () => {})
-    await server.database.transact(async backup => {
-      await backup.rows('SELECT COUNT(*) FROM backup_jobs')
-      t.strictSame(await (await open(t, server.url, 'backup')).put([newJob('a')]), [1])
+    const { runUnlessBusy } = MySQLDatabase.prototype
+    const statements = t.capture(MySQLDatabase.prototype, 'runUnlessBusy', runUnlessBusy).calls
+    let opening: Promise<MySQLStorage> | undefined
+    await duringBackup(async () => {
+      opening = open(t, server.url, 'backup')
+      await until(() => statements.length > 1, 'the statement is tried again')
     })
-    t.match(warnings(), [{ args: [/Lock wait timeout/, 'RingMQWarning'] }])
+    t.strictSame(await (await opening!).put([newJob('a')]), [1])
   })
 
   t.test('after a silent drop, one call fails and not one for each idle connection', async t => {

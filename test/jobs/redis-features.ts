@@ -211,9 +211,8 @@ export function redisFeatures (t: Test, server: Pick<RedisServer, 'url' | 'call'
     const storage = await connect(t)
     const statuses = await Promise.all([5000, ...ids].map(id => storage.status(id)))
     t.same(statuses.map(({ state }) => state), ['unknown', ...ids.map(() => 'pending')])
-    // Storages tidy their topics in the background, and the previous test's checks its debounced jobs a second later.
-    const background = ['tidy', 'settleSuccessors']
-    t.ok(calls().filter(({ args: [script] }) => !background.includes(script)).length <= 4)
+    // Storages tidy their topics in the background.
+    t.ok(calls().filter(({ args: [script] }) => script !== 'tidy').length <= 4)
   })
 
   t.test('beyond the budget for stack traces, only the error is stored', async t => {

@@ -3,11 +3,26 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { timingOf } from '../../src/client/schedule-timing.ts'
 import { SQLiteStorage } from '../../src/jobs/sqlite/storage.ts'
+import { besideRelease } from './beside-release.ts'
 import { conformance } from './conformance.ts'
 import { allFeatures, featureConformance } from './features/conformance.ts'
 import { end, type FeatureSubject, hourMs, resultOf, take } from './features/kit.ts'
 import { newJob } from './kit.ts'
 import { VirtualClock } from './virtual-clock.ts'
+
+/** The tables of the first build, with one job. */
+const firstSchema = `
+  CREATE TABLE jobs (
+    id INTEGER PRIMARY KEY AUTOINCREMENT, topic TEXT NOT NULL, state TEXT NOT NULL, rank INTEGER NOT NULL,
+    priority INTEGER NOT NULL, attempts INTEGER NOT NULL DEFAULT 0, ttr_ms INTEGER NOT NULL, wait_ms INTEGER NOT NULL,
+    token TEXT
+  ) STRICT;
+  CREATE INDEX jobs_in_order ON jobs (topic, state, rank, id);
+  CREATE INDEX jobs_by_deadline ON jobs (rank) WHERE state IN ('delayed', 'reserved');
+  CREATE TABLE bodies (id INTEGER PRIMARY KEY, body BLOB NOT NULL) STRICT;
+  INSERT INTO jobs VALUES (1, 'a', 'ready', 0, 0, 0, 1000, 0, NULL);
+  INSERT INTO bodies VALUES (1, x'00');
+  PRAGMA user_version = 1`
 
 async function start (t: Test): Promise<FeatureSubject> {
   const clock = new VirtualClock()
@@ -27,6 +42,11 @@ async function start (t: Test): Promise<FeatureSubject> {
 
 conformance(t, start, 20)
 featureConformance(t, start, allFeatures)
+
+t.test('a shared file', async t => {
+  const path = join(t.testdir(), 'jobs.db')
+  besideRelease(t, library => new library.SQLiteStorage({ path, flush: 'os' }))
+})
 
 t.test('a clock that was put back between two starts', async t => {
   const clock = new VirtualClock()
@@ -56,12 +76,12 @@ t.test('another program holds the file: calls wait for it, and do not block', as
 
 t.test("starts, idle polls and reads need no write lock, and a put names the application's transaction", async t => {
   const folder = t.testdir()
-  for (const isUpgraded of [false, true]) {
-    const options = { path: join(folder, `${isUpgraded}.db`), clock: new VirtualClock(), timeout: 20 }
+  for (const hasFeatures of [false, true]) {
+    const options = { path: join(folder, `${hasFeatures}.db`), clock: new VirtualClock(), timeout: 20 }
     const [producer, worker] = [new SQLiteStorage(options), new SQLiteStorage(options)]
     await producer.open()
     await producer.put([newJob('a', { delayMs: hourMs })])
-    if (isUpgraded) {
+    if (hasFeatures) {
       await producer.setLimits('a', { concurrency: 1 })
       await producer.setSchedule({ name: 'rare', timing: timingOf({ every: '3650d' }, 'jobs'), job: newJob('a') })
     }
@@ -76,9 +96,9 @@ t.test("starts, idle polls and reads need no write lock, and a put names the app
 })
 
 t.test('a full file refuses jobs until others are deleted, and everything else goes on', async t => {
-  const storage = new SQLiteStorage({ path: join(t.testdir(), 'jobs.db'), bytesMax: 100_000 })
+  const storage = new SQLiteStorage({ path: join(t.testdir(), 'jobs.db'), bytesMax: 200_000 })
   await storage.open()
-  const big = newJob('a', { body: Buffer.alloc(100_000) })
+  const big = newJob('a', { body: Buffer.alloc(200_000) })
   await storage.put([big])
   const [rejected, claimed] = await Promise.allSettled([storage.put([big]), storage.claim(['a'], 1, 'token')])
   t.match(rejected, { reason: { code: 'QUEUE_FULL', canRetry: true } })
@@ -87,7 +107,7 @@ t.test('a full file refuses jobs until others are deleted, and everything else g
   t.strictSame(await storage.put([big]), [2])
 })
 
-t.test('on a full disk, a job completes without its result, and a failed upgrade leaves the file as it was', async t => {
+t.test('on a full disk, a job completes without its result', async t => {
   const { exec } = DatabaseSync.prototype
   const execs = t.capture(DatabaseSync.prototype, 'exec', exec)
   const storage = new SQLiteStorage({ path: join(t.testdir(), 'jobs.db'), flush: 'os' })
@@ -96,12 +116,6 @@ t.test('on a full disk, a job completes without its result, and a failed upgrade
   // SQLite reports this limit with the error code of a full disk, and never sets it below the file's size.
   const limitPages = (count: number): void => connection.exec(`PRAGMA max_page_count = ${count}`)
   const flow = [{ ...newJob('a'), parent: 2 }, { ...newJob('a'), parent: 2 }, newJob('b')]
-  limitPages(1)
-  const results = await Promise.allSettled([storage.putFlow(flow, 'fail'), storage.put([newJob('c')])])
-  t.match(results, [{ reason: { code: 'QUEUE_FULL' } }, { value: [1] }])
-  t.same(connection.prepare('SELECT version FROM ringmq_schema').get(), { version: 1 })
-
-  limitPages(1000)
   const root = await storage.putFlow(flow, 'fail')
   const [kept] = await storage.put([newJob('a', { keepMs: hourMs })]) as [number]
   const jobs = await take(storage, 'a', 3)
@@ -110,6 +124,16 @@ t.test('on a full disk, a job completes without its result, and a failed upgrade
   t.match(await storage.children(root), [{ result: Buffer.from('x') }, { state: 'done', isResultDropped: true }])
   t.strictSame(await storage.status(kept), { state: 'done', isResultDropped: true })
   t.match(await take(storage, ['a', 'b'], 9), { length: 1, 0: { id: root } })
+})
+
+t.test('an upgrade that fails leaves the file as it was', async t => {
+  const path = join(t.testdir(), 'jobs.db')
+  const own = new DatabaseSync(path)
+  own.exec(`${firstSchema}; CREATE TABLE ringmq_key_usages (own)`)
+  const schema = (): unknown => own.prepare('SELECT sql FROM sqlite_schema').all()
+  const before = schema()
+  await t.rejects(new SQLiteStorage({ path }).open(), { code: 'STORAGE_FAILED', message: /ringmq_key_usages/ })
+  t.same(schema(), before)
 })
 
 t.test('the file stays usable for the program that has its own data in it', async t => {
@@ -155,28 +179,29 @@ t.test('a kick by an earlier version, which knows no crashes, resets them too', 
   const storage = new SQLiteStorage({ path, flush: 'os' })
   await storage.open()
   await storage.put([newJob('a')])
-  new DatabaseSync(path).exec('UPDATE jobs SET attempts = 0, crashes = 4')
+  new DatabaseSync(path).exec('UPDATE ringmq_jobs_2 SET attempts = 0, crashes = 4')
   t.match(await storage.claim(['a'], 1, 'token'), [{ attempts: 1, crashes: 0 }])
 })
 
 t.test('a file of an earlier version takes unique ids, too', async t => {
   const path = join(t.testdir(), 'jobs.db')
+  const own = new DatabaseSync(path)
+  own.exec(firstSchema)
   const storage = new SQLiteStorage({ path })
-  await storage.open()
-  await storage.put([newJob('a')])
-  await storage.close()
-  new DatabaseSync(path).exec('DROP INDEX jobs_by_unique_id; ALTER TABLE jobs DROP COLUMN unique_id')
-  new DatabaseSync(path).exec('DROP TABLE ringmq_schema; ALTER TABLE jobs DROP COLUMN crashes; PRAGMA user_version = 1')
   await storage.open()
   const job = newJob('a', { uniqueId: 'x' })
   t.strictSame(await storage.put([job, job]), [2, 2])
   t.match(await storage.find(1), { state: 'ready', crashes: 0 })
-  t.same(
-    new DatabaseSync(path).prepare('PRAGMA user_version').get(),
-    { user_version: 1 },
-    'the earlier version still opens it'
-  )
+  t.throws(() => own.exec('DELETE FROM jobs'), /upgrade this program/, 'a forgotten worker changes nothing')
   await storage.close()
+})
+
+t.test('a running program stops at the tables of a newer version', async t => {
+  const path = join(t.testdir(), 'jobs.db')
+  const storage = new SQLiteStorage({ path, flush: 'os' })
+  await storage.open()
+  new DatabaseSync(path).exec('UPDATE ringmq_schema SET version = version + 1')
+  await t.rejects(storage.put([newJob('a')]), { code: 'STORAGE_FAILED', message: /newer/ })
 })
 
 t.test('files that cannot be used are named', async t => {

@@ -9,7 +9,7 @@
  * | a claim overlaps a put | the put locks the job before it reads the state, and claims skip locked jobs |
  * | a reservation expires | the sweep settles the row in the same transaction |
  * | a put loses its connection, and restarts after a newer put | the row says when its last put began |
- * | an older version completes, buries or releases the job | the row is checked against its jobs, also by sweeps |
+ * | an old table has a row whose job has ended without it | the row is checked against its jobs, also by sweeps |
  */
 import { createHash } from 'node:crypto'
 import { systemClock } from '../../base/clock.ts'
@@ -108,18 +108,13 @@ export class MySQLDebounces {
     })
   }
 
-  /**
-   * Older RingMQ versions can end a job without unblocking the debounced job that waits for it. This unblocks such
-   * jobs, and returns whether any debounced job is still waiting for another.
-   */
-  async repair (): Promise<boolean> {
+  /** Unblocks the debounced jobs that were left waiting when the job ahead of them ended. */
+  async repair (): Promise<void> {
     const rows = await this.#database.rows(`${this.stuck} LIMIT ${sweepJobsMax}`)
     await this.change(rows.map(row => row['name'] as Buffer))
-    const sql = `SELECT 1 FROM ${this.#tables.debounces} WHERE successor_id > 0 LIMIT 1`
-    return (await this.#database.rows(sql)).length > 0
   }
 
-  /** Scans the next part of the debounce table for stale keys left by older versions. True if it cleaned up any. */
+  /** Scans the next part of the debounce table for keys whose jobs are gone. True if it cleaned up any. */
   async tidy (): Promise<boolean> {
     const { debounces, jobs } = this.#tables
     const rows = await this.#database.rows(

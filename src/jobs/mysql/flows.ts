@@ -61,8 +61,6 @@ export class MySQLFlows {
   }
 
   async put (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<AddedJob> {
-    await this.#tables.prepareFor(jobs)
-    await this.#tables.upgrade()
     const { topic, uniqueId } = jobs.at(-1)!
     return await this.#database.transact(async session => {
       const known = uniqueId === undefined ? undefined : await this.#puts.findUnique(session, topic, uniqueId)
@@ -93,13 +91,10 @@ export class MySQLFlows {
   /** Applies an outcome to a job, in a flow or not, if it meets the condition. Returns false if nothing changed. */
   async finish (id: number, change: Change): Promise<boolean> {
     const tables = this.#tables
-    // A plain job (no flow, result or debounce id) needs only one statement. If the `kind` column is missing, all jobs
-    // are plain, unless another program has upgraded the schema since.
-    const isPlain = tables.has('kind') ? 'kind IS NULL' : `(SELECT version FROM ${tables.about}) = 1`
+    // A plain job (no flow, result or debounce id) needs only one statement.
     const { token, outcome, condition: [condition, values] } = change
-    const move = moveStatement(tables, id, token, outcome, [`${condition} AND ${isPlain}`, values])
+    const move = moveStatement(tables, id, token, outcome, [`${condition} AND kind IS NULL`, values])
     if ((await this.#database.run(...move)).affectedRows === 1) return true
-    if (!await tables.checkUpgraded()) return false
     const { isChanged, isCancelled } = await this.#database.transact(async session => {
       const locked = await this.#lock(session, id)
       // The job was not found, so no lock is held. Stop here: if its insert commits just now, the code below would
@@ -150,10 +145,9 @@ export class MySQLFlows {
 
   /** Locks the job's flow or its debounce id. No job has both. */
   async #lock (session: Session, id: number): Promise<{ place?: Place, keys: Buffer[] } | undefined> {
-    const { jobs, flows, hasControl } = this.#tables
+    const { jobs, flows } = this.#tables
     const [row] = await session.rows(
-      `SELECT root_id, parent_id, runs_anyway ${hasControl ? ', debounce_key' : ''}
-      FROM ${jobs} LEFT JOIN ${flows} USING (id) WHERE id = ?`,
+      `SELECT root_id, parent_id, runs_anyway, debounce_key FROM ${jobs} LEFT JOIN ${flows} USING (id) WHERE id = ?`,
       [id]
     )
     if (row === undefined) return undefined
@@ -224,8 +218,8 @@ export class MySQLFlows {
     if (orphans.size > 0) {
       await session.run(`UPDATE ${jobs} FORCE INDEX (PRIMARY) SET kind = 'orphan' WHERE id IN (?)`, [[...orphans]])
     }
-    // An older RingMQ version may have deleted a job without removing it from the `flows` table. Return the ids of such
-    // jobs too, so that cancelling the root job cleans them up.
+    // The `flows` table may list a job that was deleted without it. Return the ids of such jobs too, so that
+    // cancelling the root job cleans them up.
     return ids.filter(id => !orphans.has(id))
   }
 

@@ -49,26 +49,24 @@ export function moveStatement (
   const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
   const priority = outcome.priority ?? null
   const [state, key, ...keys] = outcome.to === 'buried'
-    ? ['buried', tables.has('stack') ? `COALESCE(${now} + keep_failed_ms, 0)` : '0']
+    ? ['buried', `COALESCE(${now} + keep_failed_ms, 0)`]
     : delayMs > 0
     ? ['delayed', `${now} + ?`, delayMs]
     : ['ready', 'COALESCE(?, priority)', priority]
   const { error, stack } = outcome
-  const errors: Value[] = tables.has('kind') ? [error === undefined ? null : Buffer.from(error)] : []
-  const setsStack = error !== undefined && tables.has('stack')
-  if (setsStack) {
+  const errors: Value[] = [error === undefined ? null : Buffer.from(error)]
+  if (error !== undefined) {
     errors.push(...stack === undefined ? [null, null] : [packStack(error, stack), Buffer.byteLength(stack)])
   }
-  const counts = tables.has('postponements') ? [postponementsOf(outcome)] : []
+  const counts = [postponementsOf(outcome), Number(isPostponed(token, outcome))]
   // MySQL applies assignments from left to right, so any that read the old `state` must come before it is set.
   return [
-    `UPDATE ${tables.jobs} SET ${tables.set('crashes', "crashes = IF(state = 'buried', 0, crashes)")}
-      ${tables.set('kind', 'progress = NULL, last_error = COALESCE(?, last_error)')}
-      ${setsStack ? 'stack = ?, stack_bytes = ?,' : ''}
-      ${tables.set('postponements', "postponements = IF(state = 'buried', NULL, COALESCE(?, postponements))")}
+    `UPDATE ${tables.jobs} SET crashes = IF(state = 'buried', 0, crashes), progress = NULL,
+      last_error = COALESCE(?, last_error), ${error === undefined ? '' : 'stack = ?, stack_bytes = ?,'}
+      postponements = IF(state = 'buried', NULL, COALESCE(?, postponements)),
       attempts = IF(state = 'buried', 0, attempts - ?), state = '${state}', sort_key = ${key},
       priority = COALESCE(?, priority), wait_ms = ?, token = NULL
     ${where}`,
-    [...errors, ...counts, Number(isPostponed(token, outcome)), ...keys, priority, delayMs, id, ...values]
+    [...errors, ...counts, ...keys, priority, delayMs, id, ...values]
   ]
 }

@@ -15,12 +15,10 @@ export class MySQLPauses {
 
   /** Returns SQL for "this topic is not paused". MySQL can evaluate it without reading any of the topic's jobs. */
   isRunning (topic: Buffer): string {
-    const { hasControl, pauses } = this.#tables
-    return hasControl ? `(SELECT COUNT(*) FROM ${pauses} WHERE name = X'${topic.toString('hex')}') = 0` : 'TRUE'
+    return `(SELECT COUNT(*) FROM ${this.#tables.pauses} WHERE name = X'${topic.toString('hex')}') = 0`
   }
 
   async has (topic: string): Promise<boolean> {
-    await this.#tables.addControl()
     const sql = `SELECT 1 FROM ${this.#tables.pauses} WHERE name = ?`
     return (await this.#database.rows(sql, [Buffer.from(topic)])).length > 0
   }

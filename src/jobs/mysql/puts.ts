@@ -35,6 +35,8 @@ export const bodyPartBytesMax = 8 * 2 ** 20
 const smallBodyBytesMax = 64 * 2 ** 10
 /** The bytes that the packet of a large body needs in addition to the body. */
 const packetOverheadBytes = 2048
+/** How many idempotency keys one query looks for among the results. */
+const checkedKeysMax = 100
 
 export class MySQLPuts {
   readonly #database: MySQLDatabase
@@ -67,22 +69,16 @@ export class MySQLPuts {
 
   /** Finds a job by idempotency key. The results table is read last, in case the job finishes between the reads. */
   async findId (topic: string, uniqueId: string): Promise<number | undefined> {
-    const tables = this.#tables
-    await tables.add('unique_id')
     const key = [Buffer.from(topic), Buffer.from(uniqueId)]
     const [job] = idsOf(
-      await this.#database.rows(`SELECT id FROM ${tables.jobs} WHERE topic = ? AND unique_id = ?`, key)
+      await this.#database.rows(`SELECT id FROM ${this.#tables.jobs} WHERE topic = ? AND unique_id = ?`, key)
     )
-    if (job !== undefined || !await tables.checkUpgraded()) return job
-    return idsOf(await this.#database.rows(this.#resultQuery, key))[0]
+    return job ?? idsOf(await this.#database.rows(this.#resultQuery(1), key))[0]
   }
 
   async #add (session: Session, jobs: readonly JobRow[], areNew: boolean): Promise<AddedJob[]> {
     // The auto-increment ids of one INSERT are `step` apart, which is more than 1 if several servers accept writes.
-    const [row] = await session.rows(
-      `SELECT @@auto_increment_increment AS step, @@max_allowed_packet AS packet, version FROM ${this.#tables.about}`
-    )
-    this.#tables.noteVersion(row!['version'])
+    const [row] = await session.rows('SELECT @@auto_increment_increment AS step, @@max_allowed_packet AS packet')
     const packetBytesMax = Number(row!['packet'])
     checkBodies(jobs, packetBytesMax)
     const bytesMax = Math.min(statementBytesMax, packetBytesMax / 4)
@@ -97,7 +93,6 @@ export class MySQLPuts {
       const { insertId } = await (body.length > bytesMax
         ? session.runLarge(...this.#insertion(group))
         : session.run(...this.#insertion(group)))
-      if (uniqueId !== undefined) await this.checkNoResult(session, topic, uniqueId)
       if (body.length > bodyPartBytesMax) {
         await session.runLarge(`UPDATE ${this.#tables.jobs} SET body_rest = ? WHERE id = ?`, [
           body.subarray(bodyPartBytesMax),
@@ -106,6 +101,7 @@ export class MySQLPuts {
       }
       for (const index of group.keys()) added.push({ id: insertId + index * Number(row!['step']), isNew: true })
     }
+    await this.#checkNoResults(session, jobs.filter((job, index) => isUnique(job) && added[index]!.isNew))
     return added
   }
 
@@ -113,26 +109,29 @@ export class MySQLPuts {
   async findUnique (session: Session, topic: string, uniqueId: string): Promise<number | undefined> {
     const key = [Buffer.from(topic), Buffer.from(uniqueId)]
     const job = `SELECT id FROM ${this.#tables.jobs} WHERE topic = ? AND unique_id = ? FOR UPDATE`
-    const [known] = this.#tables.isUpgraded
-      ? await session.rows(`(${job}) UNION ALL (${this.#resultQuery})`, [...key, ...key])
-      : await session.rows(job, key)
+    const [known] = await session.rows(`(${job}) UNION ALL (${this.#resultQuery(1)})`, [...key, ...key])
     return known === undefined ? undefined : Number(known['id'])
   }
 
   /**
-   * Restarts the transaction if a finished job has this idempotency key. A job can finish and move to the results table
-   * between the duplicate check and the insert, and the unique index then misses the duplicate. From the insert on, the
-   * new job itself keeps duplicates out.
+   * Restarts the transaction if a finished job has the idempotency key of a new one. A job can finish and move to the
+   * results table between the duplicate check and the insert, and the unique index then misses the duplicate. From the
+   * insert on, the new job itself keeps duplicates out.
    */
-  async checkNoResult (session: Session, topic: string, uniqueId: string): Promise<void> {
-    if (!this.#tables.isUpgraded) return
-    if ((await session.rows(this.#resultQuery, [Buffer.from(topic), Buffer.from(uniqueId)])).length === 0) return
-    throw new RingMQError('UNAVAILABLE', 'a job with the same uniqueId has just finished', { canRetry: true })
+  async #checkNoResults (session: Session, jobs: readonly JobRow[]): Promise<void> {
+    for (let start = 0; start < jobs.length; start += checkedKeysMax) {
+      const checked = jobs.slice(start, start + checkedKeysMax)
+      const keys = checked.flatMap(({ topic, uniqueId }) => [Buffer.from(topic), Buffer.from(uniqueId!)])
+      if ((await session.rows(this.#resultQuery(checked.length), keys)).length === 0) continue
+      throw new RingMQError('UNAVAILABLE', 'a job with the same uniqueId has just finished', { canRetry: true })
+    }
   }
 
-  get #resultQuery (): string {
+  /** Returns a query for kept results. It takes a topic and an idempotency key `count` times. */
+  #resultQuery (count: number): string {
+    const keys = new Array<string>(count).fill('topic = ? AND unique_id = ?').join(' OR ')
     return `SELECT id FROM ${this.#tables.results} FORCE INDEX (by_unique_id)
-      WHERE topic = ? AND unique_id = ? AND kept_until_ms > ${now}`
+      WHERE (${keys}) AND kept_until_ms > ${now}`
   }
 
   /** Stores `put` calls in one transaction. On a permanent error, retries each half to isolate the faulty call. */
@@ -169,11 +168,9 @@ export class MySQLPuts {
     })
   }
 
-  /** Builds the INSERT. It names optional columns only if the jobs need them, because an older table may lack them. */
+  /** Builds the INSERT. It names optional columns only if the jobs need them, which keeps the statement short. */
   #insertion (jobs: readonly JobRow[]): Sql {
-    const optional = optionalColumns.filter(([name, valueOf]) =>
-      (name !== 'trace' || this.#tables.has('stack')) && jobs.some(job => valueOf(job) !== undefined)
-    )
+    const optional = optionalColumns.filter(([, valueOf]) => jobs.some(job => valueOf(job) !== undefined))
     const values: Value[] = []
     const rows = jobs.map(job => {
       const { topic, body, priority, delayMs, ttrMs, debounceId, isBlocked = debounceId !== undefined } = job

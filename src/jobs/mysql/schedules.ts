@@ -9,7 +9,6 @@ import { hashedIdRange, dueRanges, freeId, rowOf, scheduleOf, hidingOffsetMs } f
 import {
   chosen,
   jobsOf,
-  newJobsOf,
   newSchedule,
   type Schedule,
   seenSchedule,
@@ -66,8 +65,6 @@ export class MySQLSchedules {
   async set (given: NewSchedule): Promise<void> {
     const [{ name, job: { topic } }, { body, priority, ttrMs, keepMs = null }] = [given, templateOf(given)]
     const { schedules } = this.#tables
-    await this.#tables.upgrade()
-    await this.#tables.prepareFor(newJobsOf(given))
     const other = await this.#database.transact(async session => {
       const near = await this.#lockNamed(session, name, topic)
       const [before] = chosen(near, topic)
@@ -99,7 +96,6 @@ export class MySQLSchedules {
   }
 
   async list (): Promise<JobScheduleInfo[]> {
-    if (!await this.#tables.checkUpgraded()) return []
     const rows = await this.#database.rows(`SELECT ${columns} FROM ${this.#tables.schedules}`)
     return rows.map(readOf).map(schedule => seenSchedule(schedule, schedule.nowMs))
   }
@@ -232,7 +228,6 @@ export class MySQLSchedules {
     topic: string | undefined,
     work: (session: Session, found: Read, ...more: Read[]) => Promise<T>
   ): Promise<T | undefined> {
-    if (!await this.#tables.checkUpgraded()) return undefined
     return await this.#database.transact(async session => {
       const [found, ...more] = chosen(await this.#lockNamed(session, name, topic), topic)
       return found && await work(session, found, ...more)

@@ -1,7 +1,7 @@
 /**
- * Limits the total size of stack traces in MySQL. Traces are stored in the jobs table, so any RingMQ version deletes a
- * trace along with its job. Older versions update a job's error but leave the old trace. To detect that, each trace is
- * prefixed with its error message, and is ignored if the job's error is now different.
+ * Limits the total size of stack traces in MySQL. Traces are stored in the jobs table, so that a trace is deleted along
+ * with its job. Old tables have jobs whose error was replaced without its trace. To detect that, each trace is prefixed
+ * with its error message, and is ignored if the job's error is different.
  *
  * Each program queries the total size every few seconds, and in between counts only the traces that it stores itself.
  * The total can therefore exceed the limit by what other programs store in those seconds.
@@ -33,7 +33,6 @@ export class StackBudget {
   }
 
   async admits (stack: string): Promise<boolean> {
-    if (!this.#tables.has('stack')) return false
     if (systemClock.monotonicMs() >= this.#nextMeasureMs) {
       const sql = `SELECT SUM(stack_bytes) AS bytes FROM ${this.#tables.jobs} WHERE stack_bytes > 0`
       this.#bytes = Number((await this.#database.rows(sql))[0]!['bytes'])

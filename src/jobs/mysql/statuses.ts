@@ -33,7 +33,6 @@ export class MySQLStatuses {
   }
 
   async children (id: number): Promise<StoredChild[]> {
-    if (!await this.#tables.checkUpgraded()) return []
     const { flows } = this.#tables
     return await this.#database.snapshot(async session => {
       const ids = idsOf(
@@ -82,7 +81,6 @@ export class MySQLStatuses {
   async #read (reader: Pick<Session, 'rows'>, ids: readonly number[]): Promise<Statuses> {
     const found: Statuses = new Map()
     if (ids.length === 0) return found
-    const tables = this.#tables
     for (const row of await this.#unfinished(reader, ids)) {
       const status = Number(row['cause']) > 0
         ? statusOf({ ...row, last_error: row['cause_error'] }, 'failed')
@@ -90,9 +88,9 @@ export class MySQLStatuses {
       found.set(status.id, status)
     }
     const missing = ids.filter(id => !found.has(id))
-    if (missing.length === 0 || !await tables.checkUpgraded()) return found
+    if (missing.length === 0) return found
     const results = await reader.rows(
-      `SELECT id, topic, outcome, result, is_dropped, last_error FROM ${tables.results} FORCE INDEX (PRIMARY)
+      `SELECT id, topic, outcome, result, is_dropped, last_error FROM ${this.#tables.results} FORCE INDEX (PRIMARY)
       WHERE id IN (?) AND (expires_ms IS NULL OR expires_ms > ${now})`,
       [missing]
     )
@@ -107,7 +105,7 @@ export class MySQLStatuses {
   async #unfinished (reader: Pick<Session, 'rows'>, ids: readonly number[]): Promise<Row[]> {
     const { jobs, flows } = this.#tables
     const progress = `IF(state = 'reserved' AND sort_key > ${now}, progress, NULL) AS progress`
-    const columns = `id, topic, state ${this.#tables.has('kind') ? `, last_error, ${progress}` : ''}`
+    const columns = `id, topic, state, last_error, ${progress}`
     const rows = await reader.rows(`SELECT ${columns} FROM ${jobs} WHERE id IN (?)`, [ids])
     const blocked = idsOf(rows.filter(isBlocked))
     if (blocked.length === 0) return rows

@@ -51,7 +51,6 @@ import type {
   JobInfo,
   StoredJob
 } from '../storage/storage.ts'
-import { SuccessorWatchdog } from '../storage/successor-watchdog.ts'
 
 /** Options of `new MySQLStorage()`. */
 export interface MySQLStorageOptions {
@@ -99,7 +98,7 @@ export class MySQLStorage implements JobStorage {
   readonly #views: MySQLViews
   readonly #pauses: MySQLPauses
   readonly #stacks: StackBudget
-  readonly #successors: SuccessorWatchdog
+  readonly #timeoutMs: number
   readonly #lostClaims = new LostClaims()
   readonly #freedKeys = new FreedKeys()
   /** @internal */
@@ -124,7 +123,7 @@ export class MySQLStorage implements JobStorage {
       throw invalidArgument('ssl', ssl, 'an object, such as { ca }')
     }
     checkedCount('connectionLimit', connectionLimit, 1000)
-    const timeoutMs = checkedTimeout(options.timeout)
+    const timeoutMs = this.#timeoutMs = checkedTimeout(options.timeout)
     this.#database = new MySQLDatabase({ url, ssl, timeoutMs })
     this.#tables = new MySQLTables(this.#database, prefix)
     this.#receipts = new MySQLReceipts(this.#database, prefix, timeoutMs)
@@ -144,7 +143,6 @@ export class MySQLStorage implements JobStorage {
     this.#views = new MySQLViews(this.#database, this.#tables)
     this.#pauses = new MySQLPauses(this.#database, this.#tables)
     this.#stacks = new StackBudget(this.#database, this.#tables)
-    this.#successors = new SuccessorWatchdog(async () => await this.#rounds.run('alone', () => debounces.repair()))
     const free = new Semaphore(connectionLimit)
     // Reads may be large, so they leave a connection for renewals.
     const [change, read] = [connectionLimit, Math.max(1, connectionLimit - 1)]
@@ -156,7 +154,7 @@ export class MySQLStorage implements JobStorage {
   async open (): Promise<void> {
     await this.#database.open()
     try {
-      await this.#tables.prepare()
+      await this.#tables.prepare(this.#timeoutMs)
       await this.#receipts.prepare()
     } catch (error) {
       await this.close()
@@ -165,7 +163,6 @@ export class MySQLStorage implements JobStorage {
   }
 
   async close (): Promise<void> {
-    this.#successors.stop()
     await this.#database.close()
   }
 
@@ -174,16 +171,8 @@ export class MySQLStorage implements JobStorage {
   }
 
   async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
-    const canStore = this.#tables.canStore(jobs)
-    const put = async (): Promise<AddedJob[]> => {
-      if (!canStore) await this.#tables.prepareFor(jobs)
-      // Workers of older versions never unblock a debounced job, so this producer does it periodically. One repair
-      // serves all topics, so the topic name is left empty.
-      if (jobs.some(({ debounceId }) => debounceId !== undefined)) this.#successors.add('')
-      return await this.#puts.put(jobs)
-    }
     const passes = jobs.some(job => this.#freedKeys.affects(job)) ? undefined : 'change'
-    return await this.#rounds.run(canStore ? 'put' : 'alone', put, {}, passes)
+    return await this.#rounds.run('put', async () => await this.#puts.put(jobs), {}, passes)
   }
 
   async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {
@@ -193,8 +182,8 @@ export class MySQLStorage implements JobStorage {
           ? [[Buffer.from(topics[0]!), count] as const]
           : await this.#shares(topics, count)
         const claimed = shares.length === 0 ? [] : await this.#commitClaim(shares, token)
-        if (claimed === undefined) await this.#tables.checkControl()
-        else if (claimed.length > 0 || shares.length === 0 || topics.length === 1) return claimed
+        if (claimed === undefined) continue
+        if (claimed.length > 0 || shares.length === 0 || topics.length === 1) return claimed
       }
       return []
     })
@@ -222,9 +211,7 @@ export class MySQLStorage implements JobStorage {
   async extend (job: JobKey, token: string, progress?: Buffer): Promise<boolean> {
     const id = idOf(job)
     const [isHeld, holder] = heldBy(token)
-    const [setProgress, values] = progress !== undefined && this.#tables.has('kind')
-      ? ['progress = ?,', [progress]]
-      : ['', []]
+    const [setProgress, values] = progress === undefined ? ['', []] : ['progress = ?,', [progress]]
     const sql = `UPDATE ${this.#jobs} SET ${setProgress} sort_key = ${now} + ttr_ms WHERE id = ? AND ${isHeld}`
     return await (this.#rounds.hasRoomFor('change') ? this.#rounds : this.#renewals).run(
       'change',
@@ -285,10 +272,8 @@ export class MySQLStorage implements JobStorage {
   }
 
   async failed (topic: string, count: number): Promise<JobInfo[]> {
-    return await this.#rounds.run('read', async () => {
-      if (!await this.#tables.checkUpgraded()) return []
-      return await this.#views.byQuery(this.#statuses.failedIds, [Buffer.from(topic), count])
-    })
+    const values = [Buffer.from(topic), count]
+    return await this.#rounds.run('read', async () => await this.#views.byQuery(this.#statuses.failedIds, values))
   }
 
   async search (topic: string, search: JobSearch): Promise<SearchPage> {
@@ -352,7 +337,7 @@ export class MySQLStorage implements JobStorage {
     token: string
   ): Promise<StoredJob[] | undefined> {
     let jobs: StoredJob[] | undefined
-    return await this.#database.transact(
+    return await this.#database.transact<StoredJob[] | undefined>(
       async session => (jobs = await this.#claim(session, shares, token)),
       async session => await this.#renew(session, jobs!, token)
     ).catch(error => {
@@ -383,15 +368,11 @@ export class MySQLStorage implements JobStorage {
     await Promise.all(keys.map(key => this.finish(key, token, givenBack)))
   }
 
-  /**
-   * Reserves jobs. Returns undefined if another program has upgraded the schema, since that program may have paused
-   * topics in a way that this query did not check.
-   */
   async #claim (
     session: Session,
     shares: ReadonlyArray<readonly [topic: Buffer, count: number]>,
     token: string
-  ): Promise<StoredJob[] | undefined> {
+  ): Promise<StoredJob[]> {
     const ids: number[] = []
     for (const share of shares) {
       const rows = await session.rows(
@@ -410,13 +391,11 @@ export class MySQLStorage implements JobStorage {
       [ids]
     )
     if (rows.length === 0) return []
-    if ('stack' in rows[0]! && !this.#tables.has('stack')) return undefined
-    // Older RingMQ versions reset `attempts` but not `crashes` when they requeue a buried job, so cap `crashes` here.
+    // Old tables have kicked jobs that kept their crashes.
     await session.run(
       `
       UPDATE ${this.#jobs} FORCE INDEX (PRIMARY) SET state = 'reserved', sort_key = ${now} + ttr_ms, wait_ms = ttr_ms,
-        ${this.#tables.set('crashes', 'crashes = LEAST(crashes, attempts)')}
-        ${this.#tables.set('kind', 'progress = NULL')} attempts = attempts + 1, token = ? WHERE id IN (?)
+        crashes = LEAST(crashes, attempts), progress = NULL, attempts = attempts + 1, token = ? WHERE id IN (?)
     `,
       [Buffer.from(token), rows.map(row => Number(row['id']))]
     )

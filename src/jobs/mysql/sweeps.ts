@@ -77,17 +77,14 @@ export class MySQLSweeps {
 
   async #times (topics: readonly Buffer[]): Promise<Times> {
     const { results, debounces, schedules } = this.#dependencies
-    const { isUpgraded, hasControl, jobs, about } = this.#tables
+    const { jobs, about } = this.#tables
     const firstOf = (condition: string): string => `(SELECT MIN(first_ms) FROM (
       SELECT MIN(sort_key) AS first_ms FROM ${jobs} WHERE topic IN (?) AND ${condition} GROUP BY topic, state
     ) AS firsts)`
-    const sql = `SELECT ${now} AS now_ms, clock_ms, version, ${firstOf(isTimed)} AS next_ms,
-      ${firstOf("state = 'buried' AND sort_key > 0")} AS failure_ms
-      ${isUpgraded ? `, ${schedules.nextTick} AS tick_ms, ${results.nextExpiry} AS expiry_ms` : ''}
-      ${isUpgraded && hasControl ? `, EXISTS (${debounces.stuck}) AS is_stuck` : ''} FROM ${about}`
+    const sql = `SELECT ${now} AS now_ms, clock_ms, ${firstOf(isTimed)} AS next_ms,
+      ${firstOf("state = 'buried' AND sort_key > 0")} AS failure_ms, ${schedules.nextTick} AS tick_ms,
+      ${results.nextExpiry} AS expiry_ms, EXISTS (${debounces.stuck}) AS is_stuck FROM ${about}`
     const [row] = await this.#database.rows(sql, sql.match(/\?/g)!.map(() => topics))
-    this.#tables.noteVersion(row!['version'])
-    if (this.#tables.isUpgraded !== isUpgraded) return await this.#times(topics)
     const timeOf = (column: string): number => Number(row![column] ?? Infinity)
     return {
       now: timeOf('now_ms'),
@@ -119,12 +116,10 @@ export class MySQLSweeps {
 
   async #makeReady (topics: readonly Buffer[]): Promise<void> {
     const tables = this.#tables
-    const isOrphan = tables.has('kind') ? "kind <=> 'orphan'" : 'FALSE'
-    const key = tables.hasControl ? 'debounce_key' : 'NULL'
     // Some jobs need another lock before their own: a job whose parent was cancelled needs its flow locked, and a
     // reserved debounced job needs its debounce id locked. The transaction below locks jobs first, so it leaves these
     // jobs to be handled afterwards.
-    const needsLock = `(${isOrphan} OR (state = 'reserved' AND ${key} IS NOT NULL))`
+    const needsLock = "(kind <=> 'orphan' OR (state = 'reserved' AND debounce_key IS NOT NULL))"
     const leftOut = await this.#database.transact(async session => {
       const ids = idsOf(
         await session.rows(
@@ -134,7 +129,8 @@ export class MySQLSweeps {
         )
       )
       if (ids.length === 0 || await this.#moveDue(session, ids, `NOT ${needsLock}`) === ids.length) return []
-      return await session.rows(`SELECT id, ${key} AS name FROM ${tables.jobs} WHERE id IN (?) AND ${needsLock}`, [ids])
+      const sql = `SELECT id, debounce_key AS name FROM ${tables.jobs} WHERE id IN (?) AND ${needsLock}`
+      return await session.rows(sql, [ids])
     })
     const debounced = leftOut.filter(({ name }) => name !== null)
     await this.#dependencies.debounces.change(
@@ -152,9 +148,8 @@ export class MySQLSweeps {
     const onExpiry = (column: string, value: string): string =>
       `${column} = IF(state = 'reserved', ${value}, ${column})`
     const sql = `UPDATE ${tables.jobs} FORCE INDEX (PRIMARY) SET
-      ${tables.set('crashes', onExpiry('crashes', 'crashes + 1'))}
-      ${tables.set('kind', `progress = NULL, ${onExpiry('last_error', expiredHex)}`)}
-      ${tables.set('stack', `${onExpiry('stack', 'NULL')}, ${onExpiry('stack_bytes', 'NULL')}`)}
+      ${onExpiry('crashes', 'crashes + 1')}, progress = NULL, ${onExpiry('last_error', expiredHex)},
+      ${onExpiry('stack', 'NULL')}, ${onExpiry('stack_bytes', 'NULL')},
       state = 'ready', sort_key = priority, token = NULL WHERE id IN (?) AND ${isDue} AND ${condition}`
     return (await session.run(sql, [ids])).affectedRows
   }
@@ -168,14 +163,13 @@ export class MySQLSweeps {
   }
 
   /**
-   * Repairs what older RingMQ versions leave behind, a batch at a time: debounce ids without jobs, and buried jobs
+   * Repairs the leftovers that old tables may hold, a batch at a time: debounce ids without jobs, and buried jobs
    * whose `keepFailed` timer was never started. It also cancels expired buried jobs in topics that have no worker.
    *
    * @returns whether it has repaired anything
    */
   async #tidy (): Promise<boolean> {
-    if (!await this.#tables.checkControl()) return false
-    const { jobs, isUpgraded } = this.#tables
+    const { jobs } = this.#tables
     const lacksExpiry = "state = 'buried' AND sort_key = 0 AND keep_failed_ms > 0"
     const rows = await this.#database.rows(
       `SELECT id, topic, ${lacksExpiry} AS lacks, ${isFailureExpired} AS expired
@@ -193,6 +187,6 @@ export class MySQLSweeps {
     }
     const unswept = rows.filter(({ expired }) => Number(expired) === 1).map(({ topic }) => topic as Buffer)
     if (unswept.length > 0) await this.#cancelFailures(unswept)
-    return (isUpgraded && await this.#dependencies.debounces.tidy()) || ids.length + unswept.length > 0
+    return await this.#dependencies.debounces.tidy() || ids.length + unswept.length > 0
   }
 }

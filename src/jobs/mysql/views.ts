@@ -111,7 +111,7 @@ export function storedJob (row: Row): StoredJob {
     priority: Number(row['priority']),
     ttrMs: Number(row['ttr_ms']),
     attempts: Number(row['attempts']),
-    crashes: row['crashes'] === undefined ? undefined : Math.min(Number(row['crashes']), Number(row['attempts'])),
+    crashes: Math.min(Number(row['crashes']), Number(row['attempts'])),
     ...Number(row['postponements']) > 0 && { postponements: Number(row['postponements']) },
     ...(isChild(row) || Number(row['keep_ms']) > 0) && { keepsResult: true },
     ...Buffer.isBuffer(runKey) && { schedule: tickOfRunKey(String(runKey)) },

@@ -10,14 +10,14 @@
  *   :paused                 exists while the topic is paused
  * ```
  *
- * Older RingMQ versions change jobs without updating these keys, so each entry is checked against its job before use:
+ * Old data has jobs that were changed without these keys, so each entry is checked against its job before use:
  *
- * | an older program | this version |
+ * | leftover | repair |
  * |---|---|
- * | completes, buries or releases a job that has a successor | settles the debounce id in a sweep, a put or `tidy` |
- * | deletes a job | removes its entries in `tidy` |
- * | stores another error | hides the stack trace, because `stackOf` differs from the error |
- * | buries a job, or kicks it and buries it again | starts the period in `tidy`, because the job's `wait` is 0 |
+ * | a successor whose job was completed, buried or released | a sweep, a put or `tidy` settles the debounce id |
+ * | the entries of a deleted job | `tidy` removes them |
+ * | the stack trace of an earlier error | it is hidden, because `stackOf` differs from the error |
+ * | a buried job whose period has not begun | `tidy` starts it, because the job's `wait` is 0 |
  */
 import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import { resultsMax } from '../storage/bounds.ts'
@@ -107,16 +107,10 @@ return 'cancelled'
     "if ARGV[1] == '1' then redis.call('SET', base .. 'paused', 1) else redis.call('DEL', base .. 'paused') end"
   ),
 
-  /** Unblocks some jobs that waited for a running job with the same debounce id. Returns 1 if any still wait. */
-  settleSuccessors: changing(`
-settleSome(own.successors)
-return redis.call('EXISTS', own.successors)
-`),
-
   /**
-   * Trims a topic's results and stack traces to the two given byte limits, and repairs what older RingMQ versions have
-   * left. Returns the count and the bytes of the results, the bytes of the stack traces, 1 if the topic has jobs or
-   * results, and 1 if there may be more to do.
+   * Trims a topic's results and stack traces to the two given byte limits, and repairs the leftovers. Returns the count
+   * and the bytes of the results, the bytes of the stack traces, 1 if the topic has jobs or results, and 1 if there may
+   * be more to do.
    */
   tidy: changing(`
 local _, hasMore = trim(${resultsMax}, tonumber(ARGV[1]))

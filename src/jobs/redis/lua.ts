@@ -42,13 +42,13 @@ local function load (at, id)
   if not packed then return nil end
   local job = cmsgpack.unpack(packed)
   job = job.fenced or job
-  -- Older versions of this library preserve this field without knowing it, even when they kick the job.
+  -- Old data has kicked jobs that kept their crashes.
   job.crashes = math.min(job.crashes or 0, job.attempts)
   return job
 end
 
--- Older versions check no schema version, and would delete a job with a result or in a flow unnoticed. The extra table
--- makes their scripts fail before they change such a job.
+-- The stored form wraps a job with a result or in a flow in an extra table. A forgotten program without these features
+-- would delete such a job unnoticed, and fails at the table instead.
 local function save (at, id, job)
   redis.call('HSET', at.jobs, id, cmsgpack.pack(job.keep and { fenced = job } or job))
 end
@@ -79,7 +79,7 @@ export const putting = `
 local function findUnique (unique, at)
   at = at or keys
   local id = unique ~= '' and redis.call('HGET', at.unique, unique)
-  -- An earlier version of this library deletes jobs but leaves their unique ids behind.
+  -- Old data has unique ids whose jobs are deleted.
   if not id or redis.call('HEXISTS', at.jobs, id) == 0 then return nil end
   local expiry = redis.call('ZSCORE', at.finished or base .. 'finished', id)
   return (not expiry or tonumber(expiry) > now) and id or nil

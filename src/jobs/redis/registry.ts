@@ -5,16 +5,16 @@
  *
  * ```
  *   PREFIX:leases    sorted set of topics by the end of their lease
- *   PREFIX:topics    set of topics; the only one that older versions read and write
+ *   PREFIX:topics    set of topics, written after their jobs; old data has topics only here
  * ```
  *
  * | events | why no job looks absent |
  * |---|---|
  * | a program finds a topic empty, another puts a job, the first removes the topic | the put has renewed the lease |
  * | a put fills the memory, or its program dies | the topic was registered first |
- * | an older program removes a topic from the set after a put | readers also take the leases |
- * | an older program puts while this one removes the topic | the lease stays until a second check after the removal |
- * | an older program has lost a topic of its own | claims, sweeps and counts register their topics |
+ * | a failover loses the lease, or the jobs arrive after its end | readers also take the set |
+ * | such a put overlaps the topic's removal | the lease stays until a second check after the removal |
+ * | old data has a topic that is registered nowhere | claims, sweeps and counts register their topics |
  */
 import { systemClock } from '../../base/clock.ts'
 import type { RedisConnection } from './connection.ts'
@@ -93,8 +93,8 @@ export class RedisRegistry {
   }
 
   /**
-   * Adds topics to the set that older RingMQ versions read. Call it after sending the jobs, or those versions could
-   * remove a topic as empty. Errors are ignored, because the jobs are stored and {@link prune} repairs the set.
+   * Adds topics to the set. Call it after sending the jobs, or {@link prune} could remove a topic as empty. Errors are
+   * ignored, because the jobs are stored and their topics have leases.
    */
   remember (topics: readonly string[]): Promise<unknown> {
     return this.#run(listing, [this.#set], topics).catch(() => {})
@@ -117,7 +117,7 @@ export class RedisRegistry {
     return [...new Set((await this.#read()).flat())]
   }
 
-  /** Unregisters empty topics whose lease has expired, and adds leases for topics that older versions registered. */
+  /** Unregisters empty topics whose lease has expired, and adds leases for topics that are only in the set. */
   async prune (hasJobs: (topic: string) => Promise<boolean>): Promise<void> {
     const [leased, listed] = await this.#read()
     const unleased = new Set(listed).difference(new Set(leased))

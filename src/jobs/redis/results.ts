@@ -4,7 +4,7 @@
  * A script sees one topic, so a completion or a sweep bounds only the results of its own. Every program that uses the
  * storage therefore also visits all topics now and then. It removes the expired results of topics that have no worker
  * any more, and if the topics together exceed the budget, it shrinks all of them by the same factor. The same holds
- * for stack traces. A visit also repairs what older versions have left, and removes empty topics from the registry.
+ * for stack traces. A visit also repairs the leftovers in old data, and removes empty topics from the registry.
  */
 import { systemClock } from '../../base/clock.ts'
 import { BoundedMap } from '../../base/collections/bounded.ts'
@@ -21,7 +21,7 @@ const visitPauseMsMin = 10_000
 /** Lengthens the pause between background cleanups, so that they cover about 100 topics a second on average. */
 const visitPauseMsPerTopic = 10
 const knownTopicsMax = 10_000
-/** Limits the script calls per cleanup of a topic, because older RingMQ versions could keep adding work forever. */
+/** Limits the script calls per cleanup of a topic, because other programs could keep adding work forever. */
 const tidyStepsMax = 2000
 
 type Tidied = readonly [count: number, bytes: number, stackBytes: number, hasJobs: number, hasMore: number]

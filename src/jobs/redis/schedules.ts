@@ -32,7 +32,7 @@ import type { Argument } from './request.ts'
 import type { RedisTopics } from './topics.ts'
 import { flowWords } from './words.ts'
 
-/** A schedule as stored in JSON. The JSON also has `lastTopic` and `revision`, which older RingMQ versions need. */
+/** A schedule as stored in JSON. It also has `lastTopic`, and a `revision` that changes whenever it is set. */
 interface ScheduleRecord extends Omit<Template, 'body'> {
   /** The schedule's id. */
   readonly name: string
@@ -159,8 +159,8 @@ export class RedisSchedules {
       this.#read(topic, 'body', id)
     ])
     const plan = found && this.ticking.plan(found, found.nowMs, found.isRunning)
-    // If the index no longer lists the schedule under this topic, stop its runs here. Keep its record, because an older
-    // RingMQ version may be moving it to another topic, and still need to read it.
+    // If the index no longer lists the schedule under this topic, stop its runs here. Old data has such records of
+    // schedules that were moved to another topic.
     if (home !== topic) await this.#topics.run('endSchedule', topic, [id, text])
     else if (id !== name && homeOfName === topic) await this.#remove(due)
     else if (plan !== undefined && (plan.tickMs === undefined || await this.#run(found!, plan) === 'taken')) {

@@ -8,7 +8,7 @@ import { type JobState, type NewJob, type JobInfo, seenState, type StoredJob } f
 /** Encodes a new job as script arguments, in the order in which the Lua function `jobAt` reads them. */
 export function jobWords (topics: RedisTopics, job: NewJob, id: number): Argument[] {
   const { topic, priority, delayMs, ttrMs, body, keepMs, keepFailedMs, debounceId, trace } = job
-  // Older RingMQ versions can delete a blocked, debounced job only if it has `keep`, so that defaults to 0 for it.
+  // In the stored form, a debounced job always has `keep`.
   // Strings are made well-formed, because Lua's JSON parser rejects half of a surrogate pair.
   const options = (keepMs ?? keepFailedMs ?? debounceId ?? trace) === undefined ? '' : JSON.stringify({
     keep: keepMs ?? (debounceId === undefined ? undefined : 0),

@@ -1,15 +1,14 @@
 /**
- * The form in which SQLite, MySQL and Redis store a schedule. Older RingMQ versions may share the data, but know only
- * one schedule for each name, and neither flows nor pauses. Below, a "tick" is a run of a schedule.
+ * The form in which SQLite, MySQL and Redis store a schedule. Its columns and keys provide for one schedule of each
+ * name, and for neither flows nor pauses, so these are encoded in them. Below, a "tick" is a run of a schedule.
  *
- * | an older program | so |
+ * | what | how it is stored |
  * |---|---|
- * | takes the name for the key | a second topic's schedule with that name is stored under an *alias* |
- * | ticks whatever is due | the times of a schedule that it would run wrongly are shifted out of its sight |
- * | keeps the times when it sets the same timing | a pause is a second shift, and survives that program's start |
- * | ignores further fields of the rule, and drops them when it sets | they hold what it need not know |
- * | changes the last run without its tick | the tick is stored with the id that it belongs to |
- * | counts intervals from the due time | an overdue tick of a former timing is stored beside one of the new timing |
+ * | a second topic's schedule with the same name | under an *alias*, because the name is the key |
+ * | a schedule with an alias or with packed jobs | with its times shifted by `hidingOffsetMs` |
+ * | a pause | as a second shift |
+ * | the last tick | in a further field of the rule, with the id of the run that it belongs to |
+ * | an overdue tick of a former timing | in a further field of the rule, beside a due time of the new timing |
  */
 import { createHash } from 'node:crypto'
 import { type Position, skewMsMax, Timetable } from '../../protocol/domain/schedules/timetable.ts'
@@ -25,8 +24,8 @@ export interface ScheduleRow extends Position {
 }
 
 /**
- * An offset that hides a schedule from older RingMQ versions. It is added to the stored `dueMs` and subtracted from
- * `sinceMs`. It is more than twice the latest possible run time, so shifted times never look like real ones.
+ * The unit by which a stored schedule's times are shifted as a mark. It is added to the stored `dueMs` and subtracted
+ * from `sinceMs`. It is more than twice the latest possible run time, so shifted times never look like real ones.
  */
 export const hidingOffsetMs = 1e15
 const timingFields = 7

@@ -75,7 +75,7 @@ export const warningOf = ({ name, topic }: Schedule, problem: string): string =>
 
 /**
  * Filters schedules that share a name by `topic`, which may be omitted if all are in one topic. There are two results
- * only if an older RingMQ version has moved a schedule into the topic, and the first is then the valid one.
+ * only in old data, if a schedule was moved into the topic, and the first is then the valid one.
  * @throws RingMQError  INVALID_ARGUMENT if the name is ambiguous
  */
 export function chosen<S extends Schedule> (namesakes: readonly S[], topic: string | undefined): S[] {

@@ -1,6 +1,6 @@
 /**
- * Pauses topics, unblocks debounced jobs and expires buried jobs in a SQLite file. Workers of older RingMQ versions
- * know none of these features, so this module also repairs what they leave behind.
+ * Pauses topics, unblocks debounced jobs and expires buried jobs in a SQLite file. A file may hold the leftovers of
+ * workers that knew none of these features, so this module also repairs those.
  */
 import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import { tooManyPauses } from '../storage/bounds.ts'
@@ -37,7 +37,7 @@ export class SQLiteControl {
     )
   }
 
-  /** Unblocks debounced jobs that an older RingMQ left waiting when it ended or released the job ahead of them. */
+  /** Unblocks debounced jobs that were left waiting when the job ahead of them was ended or released. */
   unblockSuccessors (): void {
     const sql = `
       SELECT id FROM {jobs} AS job INDEXED BY ringmq_jobs_debounced
@@ -52,12 +52,6 @@ export class SQLiteControl {
     }
   }
 
-  get hasSuccessors (): boolean {
-    const sql =
-      "SELECT 1 FROM {jobs} INDEXED BY ringmq_jobs_debounced WHERE state = 'blocked' AND debounce_id IS NOT NULL"
-    return this.#file.get(sql) !== undefined
-  }
-
   /** Cancels the jobs that have been buried for their `keepFailedMs`. @returns the time until the next one is due */
   expireBuried (): number {
     const { nowMs } = this.#jobs
@@ -66,7 +60,7 @@ export class SQLiteControl {
       const first = this.#file.get<Head>(sql)
       if (first === undefined) return Infinity
       if (first.rank > nowMs) return first.rank - nowMs
-      // An older RingMQ version buried this job without setting its expiry, so its `keepFailedMs` starts now.
+      // This job was buried without an expiry, so its `keepFailedMs` starts now.
       if (first.rank === 0) {
         this.#file.run('UPDATE {jobs} SET wait_ms = ? + keep_failed_ms WHERE id = ?', nowMs, first.id)
       } else cancel(this.#nodes, this.#nodes.node(first.id))

@@ -11,15 +11,7 @@ import { isError, isUint8Array } from '../../base/host/realms.ts'
 import { programImmediate } from '../../base/host/program-time.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { sleep } from '../../client/timers.ts'
-import {
-  addFeatures,
-  addKeyLimits,
-  featuresVersion,
-  keyLimitsVersion,
-  prepareTables,
-  type Schema,
-  schemaOf
-} from './schema.ts'
+import { checkVersion, prepareTables, type Tables } from './schema.ts'
 
 /** The back-off while another process writes. SQLite's own busy timeout would block the event loop. */
 const busyBackOff: BackOff = { firstMs: 1, msMax: 20 }
@@ -50,7 +42,7 @@ export class SQLiteFile {
   readonly #timeoutMs: number
   readonly #statements = new Map<string, StatementSync>()
   #database: DatabaseSync | undefined
-  #schema: Schema | undefined
+  #tables: Tables | undefined
   #calls: Call[] = []
   #isPlanned = false
 
@@ -67,9 +59,7 @@ export class SQLiteFile {
       const database = this.#database = new DatabaseSync(this.path)
       const synchronous = this.#flush === 'always' ? 'FULL' : 'NORMAL'
       await this.#whenFree(`PRAGMA journal_mode = WAL; PRAGMA synchronous = ${synchronous}`)
-      await this.transact(() => {
-        this.#schema = prepareTables(database, this.path)
-      })
+      this.#tables = await this.transact(() => prepareTables(database, this.path))
     } catch (error) {
       this.close()
       throw failure(error, this.path)
@@ -79,33 +69,8 @@ export class SQLiteFile {
   close (): void {
     this.#statements.clear()
     this.#database?.close()
-    this.#database = this.#schema = undefined
+    this.#database = this.#tables = undefined
     this.latestMs = Infinity
-  }
-
-  /** Whether the file's schema was upgraded to support results, flows, fairness keys, limits and schedules. */
-  get isUpgraded (): boolean {
-    return this.#schema!.version >= featuresVersion
-  }
-
-  /** Upgrades the schema. Older RingMQ versions then cannot use the file, so validate the user's request first. */
-  upgrade (): void {
-    if (this.isUpgraded) return
-    addFeatures(this.#database!, this.#schema!)
-    this.#followSchema(this.#schema!)
-  }
-
-  /** Whether the file's schema also supports the rates and holds of fairness keys. */
-  get hasKeyLimits (): boolean {
-    return this.#schema!.version >= keyLimitsVersion
-  }
-
-  /** Upgrades the schema further than {@link upgrade}. */
-  requireKeyLimits (): void {
-    if (this.hasKeyLimits) return
-    this.upgrade()
-    addKeyLimits(this.#database!)
-    this.#followSchema(this.#schema!)
   }
 
   get usedBytes (): number {
@@ -132,7 +97,7 @@ export class SQLiteFile {
   statement (sql: string): StatementSync {
     let statement = this.#statements.get(sql)
     if (statement === undefined) {
-      const { jobs, bodies } = this.#schema!
+      const { jobs, bodies } = this.#tables!
       statement = this.#database!.prepare(sql.replaceAll('{jobs}', jobs).replaceAll('{bodies}', bodies))
       this.#statements.set(sql, statement)
     }
@@ -158,12 +123,9 @@ export class SQLiteFile {
     this.run(`UPDATE ${table} SET ${assignment} WHERE ${condition}`, value, value)
   }
 
-  /** Rereads the schema version, which another process may have raised, or a rollback may have lowered. */
-  #followSchema (known: Schema): void {
-    const { version } = this.get<{ version: number }>('SELECT version FROM ringmq_schema')!
-    if (version === known.version) return
-    this.#schema = schemaOf(version, known.prefix, this.path)
-    this.#statements.clear()
+  /** Rereads the schema version, which a newer program may have raised. */
+  #checkVersion (): void {
+    checkVersion(this.get<{ version: number }>('SELECT version FROM ringmq_schema')!.version, this.path)
   }
 
   /** Runs a function in the transaction shared by this event loop turn, and returns its result after the commit. */
@@ -231,7 +193,7 @@ export class SQLiteFile {
   #runAndCommit (calls: readonly Call[]): void {
     const { latestMs } = this
     try {
-      if (this.#schema !== undefined) this.#followSchema(this.#schema)
+      if (this.#tables !== undefined) this.#checkVersion()
       const settlers = calls.map(settlerOf)
       this.#database!.exec('COMMIT')
       for (const settle of settlers) settle()

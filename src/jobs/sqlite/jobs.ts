@@ -11,16 +11,13 @@ import type { Clock } from '../../base/clock.ts'
 import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import { searchBounds } from '../../protocol/domain/job-search.ts'
 import { stacksBytesMax } from '../storage/bounds.ts'
-import { isFinished, type NodeState, withOptions } from '../storage/flow-rules.ts'
+import { isFinished, type Move, type NodeState, withOptions } from '../storage/flow-rules.ts'
 import { searchStep } from '../storage/search-step.ts'
-import { limit, type SQLiteFile, type SQLValue } from './file.ts'
+import { limit, type SQLiteFile } from './file.ts'
 import {
-  expiredText,
-  isPostponed,
   type JobCounts,
   type JobState,
   type NewJob,
-  type Outcome,
   type JobInfo,
   postponementsOf,
   seenState,
@@ -31,7 +28,7 @@ import type { JobSearch, SearchPage } from '../storage/storage-control.ts'
 
 export type RowState = NodeState | 'keyed'
 
-/** A row of the jobs table. The optional columns exist only after the file's upgrade to schema version 2. */
+/** A row of the jobs table. */
 interface Row {
   readonly id: number
   readonly topic: string
@@ -41,11 +38,11 @@ interface Row {
   readonly postponements: number | null
   readonly ttr_ms: number
   readonly trace: string | null
-  readonly key?: string | null
-  readonly keep_ms?: number | null
-  readonly parent?: number | null
-  readonly is_run?: number | null
-  readonly unique_id?: string | null
+  readonly key: string | null
+  readonly keep_ms: number | null
+  readonly parent: number | null
+  readonly is_run: number | null
+  readonly unique_id: string | null
 }
 
 interface SeenRow extends Row {
@@ -69,9 +66,9 @@ const passedJobsMax = 20_000
 const overdue = `SELECT id FROM {jobs} WHERE ${hasDeadline} AND rank <= ? ORDER BY rank ${limit}`
 const reserving = `
   UPDATE {jobs} SET state = 'reserved', rank = ? + ttr_ms, wait_ms = ttr_ms, attempts = attempts + 1, token = ?,
-    progress = NULL, crashes = min(crashes, attempts) -- older versions kick a job without resetting its crashes
-  WHERE id = ? RETURNING id, topic, priority, attempts, crashes, postponements, ttr_ms, trace`
-const reservingWithOptions = `${reserving}, key, keep_ms, parent, is_run, unique_id`
+    progress = NULL, crashes = min(crashes, attempts) -- old files have kicked jobs that kept their crashes
+  WHERE id = ? RETURNING id, topic, priority, attempts, crashes, postponements, ttr_ms, trace,
+    key, keep_ms, parent, is_run, unique_id`
 const burying = `
   UPDATE {jobs} SET was_debounced = was_debounced OR debounce_id IS NOT NULL, debounce_id = NULL,
     wait_ms = coalesce(? + keep_failed_ms, 0)
@@ -98,11 +95,11 @@ export class SQLiteJobs {
     const now = this.nowMs = this.#clock.wallMs()
     const file = this.#file
     if (now < file.latestMs) {
-      for (const rows of file.isUpgraded ? [hasDeadline, 'is_expiring = 1'] : [hasDeadline]) {
+      for (const rows of [hasDeadline, 'is_expiring = 1']) {
         file.updateIfAny('{jobs}', 'rank = ? + wait_ms', `${rows} AND rank > ? + wait_ms`, now)
       }
-      if (file.isUpgraded) file.updateIfAny('ringmq_limits', 'at_ms = ?', 'at_ms > ?', now)
-      if (file.hasKeyLimits) file.updateIfAny('ringmq_key_usages', 'at_ms = ?', 'at_ms > ?', now)
+      file.updateIfAny('ringmq_limits', 'at_ms = ?', 'at_ms > ?', now)
+      file.updateIfAny('ringmq_key_usages', 'at_ms = ?', 'at_ms > ?', now)
     }
     file.latestMs = now
   }
@@ -139,25 +136,27 @@ export class SQLiteJobs {
   }
 
   reserve (id: number, token: string): StoredJob {
-    const sql = this.#file.isUpgraded ? reservingWithOptions : reserving
-    const row = this.#file.get<Row>(sql, this.nowMs, token, id)!
+    const row = this.#file.get<Row>(reserving, this.nowMs, token, id)!
     return row.trace === null ? this.#stored(row) : { ...this.#stored(row), trace: row.trace }
   }
 
-  /** Deletes, buries or releases a job if the token allows it. It ignores results, flows and fairness keys. */
-  finish (id: number, token: string | undefined, outcome: Outcome): boolean {
-    if (outcome.from !== undefined) return this.apply(id, outcome, false, 'state = ?', [outcome.from])
-    const isHeld = token === undefined ? "state <> 'reserved'" : "state = 'reserved' AND token = ? AND rank > ?"
-    return this.apply(id, outcome, isPostponed(token, outcome), isHeld, token === undefined ? [] : [token, this.nowMs])
+  /** Deletes a reserved job in one step if its end concerns nothing else. @returns false if it has changed nothing */
+  completePlain (id: number, token: string): boolean {
+    const sql = `
+      DELETE FROM {jobs} WHERE id = ? AND state = 'reserved' AND token = ? AND rank > ?
+        AND coalesce(keep_ms, policy, debounce_id) IS NULL`
+    const isDone = this.#file.run(sql, id, token, this.nowMs) === 1
+    if (isDone) this.#file.run('DELETE FROM {bodies} WHERE id = ?', id)
+    return isDone
   }
 
-  /** Applies an outcome to the job if it meets the condition. */
-  apply (id: number, outcome: Outcome, refunds = false, condition = 'TRUE', values: readonly SQLValue[] = []): boolean {
-    if (outcome.to === 'deleted') {
-      const isDone = this.#file.run(`DELETE FROM {jobs} WHERE id = ? AND ${condition}`, id, ...values) === 1
-      if (isDone) this.#file.run('DELETE FROM {bodies} WHERE id = ?', id)
-      return isDone
-    }
+  remove (id: number): void {
+    this.#file.run('DELETE FROM {jobs} WHERE id = ?', id)
+    this.#file.run('DELETE FROM {bodies} WHERE id = ?', id)
+  }
+
+  /** Buries or releases a job. */
+  move (id: number, outcome: Move, refunds: boolean): void {
     const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
     const { priority = null, error = null } = outcome
     const [state, rank, ...ranks] = outcome.to === 'buried'
@@ -171,12 +170,11 @@ export class SQLiteJobs {
         crashes = CASE state WHEN 'buried' THEN 0 ELSE crashes END,
         postponements = CASE state WHEN 'buried' THEN NULL ELSE coalesce(?, postponements) END,
         last_error = coalesce(?, last_error), progress = NULL
-      WHERE id = ? AND ${condition}`
+      WHERE id = ?`
     const counts = [Number(refunds), postponementsOf(outcome)]
-    if (this.#file.run(sql, ...ranks, priority, delayMs, ...counts, error, id, ...values) === 0) return false
+    this.#file.run(sql, ...ranks, priority, delayMs, ...counts, error, id)
     if (error !== null) this.#setStack(id, outcome.stack ?? null)
     if (outcome.to === 'buried') this.#file.run(burying, this.nowMs, id)
-    return true
   }
 
   #setStack (id: number, stack: string | null): void {
@@ -193,18 +191,15 @@ export class SQLiteJobs {
   }
 
   /**
-   * Makes jobs ready whose delay or reservation has ended. In schema version 2, the caller must handle the reserved
-   * jobs and those with a fairness key.
+   * Makes jobs ready whose delay has ended. The caller must handle reserved jobs and those with a fairness key.
    *
    * @returns their number
    */
   sweep (): number {
     if (this.nextDeadlineMs() > 0) return 0
     const sql = `
-      UPDATE {jobs} SET state = 'ready', rank = priority, token = NULL, crashes = crashes + (state = 'reserved'),
-        last_error = iif(state = 'reserved', ?, last_error), stack = iif(state = 'reserved', NULL, stack)
-      WHERE id IN (${overdue}) ${this.#file.isUpgraded ? "AND state = 'delayed' AND key IS NULL" : ''}`
-    return this.#file.run(sql, expiredText, this.nowMs, sweepJobsMax)
+      UPDATE {jobs} SET state = 'ready', rank = priority WHERE id IN (${overdue}) AND state = 'delayed' AND key IS NULL`
+    return this.#file.run(sql, this.nowMs, sweepJobsMax)
   }
 
   overdue (count: number): number[] {
@@ -235,7 +230,7 @@ export class SQLiteJobs {
 
   failed (topic: string, count: number): JobInfo[] {
     const sql = `SELECT * FROM {jobs} WHERE topic = ? AND state = 'blocked' AND buried_descendants > 0 ${limit}`
-    return this.#file.isUpgraded ? this.#file.all<SeenRow>(sql, topic, count).map(row => this.#seen(row)) : []
+    return this.#file.all<SeenRow>(sql, topic, count).map(row => this.#seen(row))
   }
 
   /** Returns one page of a search. Scans in id order, because any other order could miss a job that changes state. */
@@ -287,7 +282,7 @@ export class SQLiteJobs {
   }
 
   #seen (row: SeenRow): JobInfo {
-    const { last_error: lastError, stack, parent = null } = row
+    const { last_error: lastError, stack, parent } = row
     const isTimed = row.state === 'delayed' || row.state === 'reserved'
     return {
       ...this.#stored(row),

@@ -1,4 +1,4 @@
-/** How much of their rates the fairness keys have used, in a SQLite file that has the tables for that. */
+/** How much of their rates the fairness keys have used, in a SQLite file. */
 import type { KeyUsage, KeyUsages } from '../storage/key-rates.ts'
 import type { SQLiteFile } from './file.ts'
 import type { SQLiteJobs } from './jobs.ts'

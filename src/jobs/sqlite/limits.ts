@@ -41,7 +41,6 @@ export class SQLiteLimits {
   }
 
   of (topic: string): Limited {
-    if (!this.#file.isUpgraded) return unlimited
     const sql = `
       SELECT limits, tokens, at_ms AS atMs, starts
       FROM ringmq_limits LEFT JOIN ringmq_windows USING (topic, limits) WHERE topic = ?`
@@ -64,10 +63,8 @@ export class SQLiteLimits {
       if (before !== unlimited) this.#file.run('DELETE FROM ringmq_limits WHERE topic = ?', topic)
       return
     }
-    this.#file.upgrade()
     const { count } = this.#file.get<{ count: number }>('SELECT count(*) AS count FROM ringmq_limits')!
     if (before === unlimited && count >= limitedTopicsMax) throw tooManyLimits()
-    if (limits.keyRate !== undefined) this.#file.requireKeyLimits()
     this.#store(topic, withLimits(before, limits, this.#jobs.nowMs))
   }
 
@@ -116,7 +113,7 @@ export class SQLiteLimits {
 
   /** Opens the keys whose rates allow another job, and returns the time until the next one does. */
   sweepKeys (): number {
-    return this.#file.hasKeyLimits ? this.#keyRates.sweep(this.#jobs.nowMs) : Infinity
+    return this.#keyRates.sweep(this.#jobs.nowMs)
   }
 
   nextTokenMs (topics: readonly string[]): number {
@@ -169,7 +166,7 @@ export class SQLiteLimits {
       SELECT 1 FROM ringmq_key_usages WHERE topic = ? AND key = ? AND is_throttled = 1 UNION ALL
       SELECT 1 FROM {jobs} INDEXED BY ringmq_jobs_holding
       WHERE topic = ? AND key IS ? AND state = 'delayed' AND holds_key = 1 LIMIT 1`
-    return this.#file.hasKeyLimits && this.#file.get(sql, topic, key, topic, key || null) !== undefined
+    return this.#file.get(sql, topic, key, topic, key || null) !== undefined
   }
 
   #head (topic: string, key: string): Head | undefined {

@@ -34,14 +34,10 @@ interface Relatives {
   readonly children: number
 }
 
-const plainColumns = `id, topic, iif(state = 'keyed', 'ready', state) AS state, rank, wait_ms AS waitMs, attempts,
-  token, coalesce(last_error, '') AS lastError, coalesce(debounce_id, '') AS debounceId`
-const plainNode = `
-  SELECT ${plainColumns}, '' AS key, 0 AS keepMs, 0 AS parent, '' AS policy, 0 AS unfinishedChildren,
-    0 AS buriedDescendants, 0 AS isResultDropped
-  FROM {jobs} WHERE id = ?`
-const fullNode = `
-  SELECT ${plainColumns}, coalesce(key, '') AS key, coalesce(keep_ms, 0) AS keepMs, coalesce(parent, 0) AS parent,
+const selection = `
+  SELECT id, topic, iif(state = 'keyed', 'ready', state) AS state, rank, wait_ms AS waitMs, attempts, token,
+    coalesce(last_error, '') AS lastError, coalesce(debounce_id, '') AS debounceId,
+    coalesce(key, '') AS key, coalesce(keep_ms, 0) AS keepMs, coalesce(parent, 0) AS parent,
     coalesce(policy, '') AS policy, coalesce(unfinished_children, 0) AS unfinishedChildren,
     coalesce(buried_descendants, 0) AS buriedDescendants, coalesce(is_result_dropped, 0) AS isResultDropped
   FROM {jobs} WHERE id = ? AND (is_expiring IS NULL OR rank > ?)`
@@ -64,7 +60,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
   findUnique ({ topic, uniqueId }: Pick<NewJob, 'topic' | 'uniqueId'>): number | undefined {
     if (uniqueId === undefined) return undefined
     const id = this.#file.get<Head>('SELECT id FROM {jobs} WHERE topic = ? AND unique_id = ?', topic, uniqueId)?.id
-    if (id === undefined || !this.#file.isUpgraded || this.node(id) !== undefined) return id
+    if (id === undefined || this.node(id) !== undefined) return id
     this.#removeFinished(id)
     return undefined
   }
@@ -73,7 +69,6 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     if ((job.key ?? job.keepMs ?? job.keepFailedMs ?? job.debounceId ?? relatives) === undefined) {
       return this.#jobs.insert(job)
     }
-    this.#file.upgrade()
     const { topic, priority, delayMs, ttrMs, uniqueId = null, key = null, keepMs = null } = job
     const { id = null, parent = null, policy = null, children = 0 } = relatives ?? {}
     const { isBlocked: hasPredecessor, holdMs } = debounce(this, job)
@@ -109,7 +104,6 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
 
   /** Inserts a tree of jobs, and returns the id of its root, which is the last job of the list. */
   insertFlow (jobs: readonly NewFlowJob[], policy: ChildFailurePolicy): number {
-    this.#file.upgrade()
     const lastId = this.#file.get<Head>("SELECT seq AS id FROM sqlite_sequence WHERE name = '{jobs}'")?.id ?? 0
     const counts = childCounts(jobs)
     for (const [index, job] of jobs.entries()) {
@@ -121,6 +115,8 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
 
   /** Deletes, buries or releases a job. A reserved job needs its unexpired token, and any other job no token. */
   settle (id: number, token: string | undefined, outcome: Outcome, onCancelled: () => void): boolean {
+    const isCompletion = token !== undefined && outcome.to === 'deleted' && outcome.from === undefined
+    if (isCompletion && this.#jobs.completePlain(id, token)) return true
     const job = this.node(id)
     if (job === undefined || (outcome.from ?? job.state) !== job.state) return false
     const isHeld = job.state === 'reserved' ? job.token === token && job.rank > this.#jobs.nowMs : token === undefined
@@ -136,7 +132,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
   }
 
   node (id: number): SQLiteNode | undefined {
-    return this.#file.isUpgraded ? this.#file.get(fullNode, id, this.#jobs.nowMs) : this.#file.get(plainNode, id)
+    return this.#file.get(selection, id, this.#jobs.nowMs)
   }
 
   childIds ({ id }: SQLiteNode): number[] {
@@ -163,8 +159,8 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
   }
 
   move (job: SQLiteNode, outcome: Move): void {
-    this.#jobs.apply(job.id, outcome, job.state === 'reserved' && outcome.to === 'ready' && outcome.postpone === true)
-    if (this.#file.hasKeyLimits && outcome.to === 'ready' && outcome.delayMs > 0) {
+    this.#jobs.move(job.id, outcome, job.state === 'reserved' && outcome.to === 'ready' && outcome.postpone === true)
+    if (outcome.to === 'ready' && outcome.delayMs > 0) {
       const holds = job.state === 'reserved' && holdsKey(outcome)
       this.#file.run('UPDATE {jobs} SET holds_key = ?, hold_lead_ms = NULL WHERE id = ?', Number(holds), job.id)
     }
@@ -174,7 +170,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
   }
 
   remove (job: SQLiteNode): void {
-    this.#jobs.apply(job.id, { to: 'deleted' })
+    this.#jobs.remove(job.id)
     this.#leaveLane(job)
   }
 
@@ -202,7 +198,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
   }
 
   holdMs ({ id, state }: SQLiteNode): number {
-    if (state !== 'delayed' || !this.#file.hasKeyLimits) return 0
+    if (state !== 'delayed') return 0
     const sql = 'SELECT rank - coalesce(hold_lead_ms, 0) AS rank FROM {jobs} WHERE id = ? AND holds_key = 1'
     return (this.#file.get<Head>(sql, id)?.rank ?? 0) - this.#jobs.nowMs
   }
@@ -222,7 +218,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
       SELECT id, rank - hold_lead_ms AS rank FROM {jobs} AS job INDEXED BY ringmq_jobs_by_hold_end
       WHERE hold_lead_ms > 0 AND state = 'delayed' ORDER BY job.rank - hold_lead_ms LIMIT 1`
     for (let left = sweepJobsMax; left > 0; left--) {
-      const first = this.#file.hasKeyLimits ? this.#file.get<Head>(sql) : undefined
+      const first = this.#file.get<Head>(sql)
       if (first === undefined || first.rank > this.#jobs.nowMs) return (first?.rank ?? Infinity) - this.#jobs.nowMs
       // A delayed job that is released for the rest of its delay no longer holds its key.
       this.unblock(this.node(first.id)!)
@@ -253,7 +249,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
 
   #removeFinished (id: number): void {
     const { bytes } = this.#file.get<{ bytes: number }>('SELECT length(body) AS bytes FROM {bodies} WHERE id = ?', id)!
-    this.#jobs.apply(id, { to: 'deleted' })
+    this.#jobs.remove(id)
     this.#countFinished(-1, -bytes)
   }
 

@@ -47,7 +47,6 @@ export class SQLiteSchedules implements ScheduleStore {
   }
 
   get count (): number {
-    if (!this.#file.isUpgraded) return 0
     return this.#file.get<{ count: number }>('SELECT count(*) AS count FROM ringmq_schedules')!.count
   }
 
@@ -88,7 +87,6 @@ export class SQLiteSchedules implements ScheduleStore {
   set (schedule: Schedule, { priority, ttrMs, key, keepMs, body }: Template): void {
     const { id, topic } = schedule
     if (this.get(id) === undefined) this.#checkCapacity()
-    this.#file.upgrade()
     const sql = 'REPLACE INTO ringmq_schedules VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)'
     this.#file.run(sql, id, ...valuesOf(schedule), topic, priority, ttrMs, key ?? null, keepMs ?? null, body)
   }
@@ -115,7 +113,7 @@ export class SQLiteSchedules implements ScheduleStore {
   }
 
   #select (where: string, ...values: string[]): Schedule[] {
-    return this.#file.isUpgraded ? this.#file.all<ScheduleRow>(`${selection} ${where}`, ...values).map(scheduleOf) : []
+    return this.#file.all<ScheduleRow>(`${selection} ${where}`, ...values).map(scheduleOf)
   }
 }
 

@@ -1,22 +1,14 @@
 /**
  * The tables of jobs in a SQLite file, which may also hold the program's own data.
  *
- * The table `ringmq_schema` records their version. Versions up to 0.1 of this library used `PRAGMA user_version` for
- * that, which belongs to the program. It stays as it is, so that those versions can still share a file that they made.
- *
- * A file stays at version 1 until it first needs results, flows, keys, limits or schedules, and at version 2 until it
- * first needs the rate or the hold of a key.
+ * The table `ringmq_schema` records their version, because `PRAGMA user_version` belongs to the program. A new file is
+ * created at version 1, and takes the same steps to the newest version as an old one.
  */
 import { RingMQError } from '../../client/errors/error.ts'
 
-interface Tables {
+export interface Tables {
   readonly jobs: string
   readonly bodies: string
-}
-
-export interface Schema extends Tables {
-  readonly version: number
-  readonly prefix: string
 }
 
 /** The part of `DatabaseSync` that this module uses. */
@@ -25,10 +17,8 @@ interface Database {
   prepare(sql: string): { all(...values: string[]): Array<Record<string, unknown>> }
 }
 
-/** Raise the schema version only for changes that break older RingMQ versions. Adding a column breaks nothing. */
-const plainVersion = 1
-export const featuresVersion = 2
-export const keyLimitsVersion = 3
+/** Raise the schema version only for changes that the last release cannot work with, unlike a further column. */
+const newestVersion = 3
 const featuresJobs = 'ringmq_jobs_2'
 const plainNames = ['jobs', 'bodies', 'jobs_in_order', 'jobs_by_deadline', 'jobs_by_unique_id']
 
@@ -37,7 +27,7 @@ const plainNames = ['jobs', 'bodies', 'jobs_in_order', 'jobs_by_deadline', 'jobs
  *
  * @throws RingMQError  STORAGE_FAILED: a newer version has written them
  */
-export function prepareTables (database: Database, path: string): Schema {
+export function prepareTables (database: Database, path: string): Tables {
   const columnsOf = (table: string): unknown[] =>
     database.prepare('SELECT name FROM pragma_table_info(?)').all(table).map(row => row['name'])
   if (columnsOf('ringmq_schema').length === 0) {
@@ -48,22 +38,27 @@ export function prepareTables (database: Database, path: string): Schema {
     if (!hasOurTables) database.exec(creation(tablesOf(prefix)))
     database.exec(`
       CREATE TABLE ringmq_schema (version INTEGER NOT NULL, prefix TEXT NOT NULL) STRICT;
-      INSERT INTO ringmq_schema VALUES (${plainVersion}, '${prefix}');
+      INSERT INTO ringmq_schema VALUES (1, '${prefix}');
     `)
   }
   const [found] = database.prepare('SELECT * FROM ringmq_schema').all()
-  const schema = schemaOf(Number(found?.['version']), found?.['prefix'] === 'ringmq_' ? 'ringmq_' : '', path)
-  const columns = columnsOf(schema.jobs)
-  for (const [column, sql] of Object.entries(additions(schema))) if (!columns.includes(column)) database.exec(sql)
-  return schema
+  const version = Number(found?.['version'])
+  checkVersion(version, path)
+  const first = tablesOf(found?.['prefix'] === 'ringmq_' ? 'ringmq_' : '')
+  const newest = { ...first, jobs: featuresJobs }
+  const present = version < 2 ? first : newest
+  const columns = columnsOf(present.jobs)
+  for (const [column, sql] of Object.entries(additions(present))) if (!columns.includes(column)) database.exec(sql)
+  if (version < 2) addFeatures(database, first)
+  if (version < 3) addKeyLimits(database)
+  return newest
 }
 
 /** @throws RingMQError  STORAGE_FAILED: a newer version has written the tables */
-export function schemaOf (version: number, prefix: string, path: string): Schema {
-  if (version > keyLimitsVersion) {
+export function checkVersion (version: number, path: string): void {
+  if (version > newestVersion) {
     throw new RingMQError('STORAGE_FAILED', `${path} was written by a newer version of this library`)
   }
-  return { version, prefix, ...tablesOf(prefix), ...version >= featuresVersion && { jobs: featuresJobs } }
 }
 
 const tablesOf = (prefix: string): Tables => ({ jobs: `${prefix}jobs`, bodies: `${prefix}bodies` })
@@ -85,7 +80,7 @@ const creation = ({ jobs, bodies }: Tables): string => `
   CREATE TABLE ${bodies} (id INTEGER PRIMARY KEY, body BLOB NOT NULL) STRICT;
 `
 
-/** The columns that files of older versions lack. */
+/** The columns that were added without a new version, so that a file of any version may lack them. */
 const additions = ({ jobs }: Tables): Record<string, string> => ({
   unique_id: `
     ALTER TABLE ${jobs} ADD COLUMN unique_id TEXT;
@@ -103,14 +98,14 @@ const additions = ({ jobs }: Tables): Record<string, string> => ({
     ALTER TABLE ${jobs} ADD COLUMN stack TEXT;
     CREATE INDEX ringmq_jobs_debounced ON ${jobs} (state, topic, debounce_id) WHERE debounce_id IS NOT NULL;
     CREATE INDEX ringmq_jobs_with_stack ON ${jobs} (id) WHERE stack IS NOT NULL;
-    -- For such a job, wait_ms is the time when it is cancelled. Each burial by an older version resets that to 0.
+    -- For such a job, wait_ms is the time when it is cancelled, or 0 until a sweep sets that.
     CREATE INDEX ringmq_jobs_buried_until ON ${jobs} (wait_ms) WHERE state = 'buried' AND keep_failed_ms IS NOT NULL;
     CREATE TABLE ringmq_paused (topic TEXT PRIMARY KEY) STRICT;
-    -- A rate is strict while ringmq_limits has the same limits. Older versions read and replace only those.
+    -- A rate is strict while ringmq_limits has the same limits.
     CREATE TABLE ringmq_windows (topic TEXT PRIMARY KEY, limits TEXT NOT NULL, starts TEXT NOT NULL) STRICT;
   `,
   hold_lead_ms: `
-    -- How long before its delay a job's inherited hold ends. Older versions keep the hold for the whole delay.
+    -- How long before its delay a job's inherited hold ends.
     ALTER TABLE ${jobs} ADD COLUMN hold_lead_ms INTEGER;
     CREATE INDEX ringmq_jobs_by_hold_end ON ${jobs} (rank - hold_lead_ms) WHERE hold_lead_ms > 0 AND state = 'delayed';
   `
@@ -119,10 +114,10 @@ const additions = ({ jobs }: Tables): Record<string, string> => ({
 const refusal = "SELECT RAISE(ABORT, 'this file uses features of a newer version of ringmq: upgrade this program')"
 
 /**
- * Upgrades to schema version 2. Older RingMQ versions would delete the children of flows unnoticed, and check the
- * version only at startup, if at all. So the jobs table is renamed, and a view with its old name rejects their writes.
+ * Upgrades to schema version 2. A forgotten program of version 1 would delete the children of flows unnoticed. So the
+ * jobs table is renamed, and a view with its old name rejects such writes.
  */
-export function addFeatures (database: Database, { jobs }: Tables): void {
+function addFeatures (database: Database, { jobs }: Tables): void {
   database.exec(`
     PRAGMA legacy_alter_table = ON; -- The program's own views and triggers are neither checked nor changed.
     ALTER TABLE ${jobs} RENAME TO ${featuresJobs};
@@ -180,12 +175,12 @@ export function addFeatures (database: Database, { jobs }: Tables): void {
     CREATE INDEX ringmq_schedules_by_due ON ringmq_schedules (due_ms);
     CREATE INDEX ringmq_schedules_by_since ON ringmq_schedules (since_ms);
 
-    UPDATE ringmq_schema SET version = ${featuresVersion};
+    UPDATE ringmq_schema SET version = 2;
   `)
 }
 
-/** Upgrades from schema version 2 to 3, which older RingMQ versions refuse. They would ignore rates and holds. */
-export function addKeyLimits (database: Database): void {
+/** Upgrades from schema version 2 to 3, which has the rates and holds of fairness keys. */
+function addKeyLimits (database: Database): void {
   database.exec(`
     ALTER TABLE ${featuresJobs} ADD COLUMN holds_key INTEGER;
     CREATE INDEX ringmq_jobs_holding ON ${featuresJobs} (topic, key) WHERE state = 'delayed' AND holds_key = 1;
@@ -199,6 +194,6 @@ export function addKeyLimits (database: Database): void {
       PRIMARY KEY (topic, key)
     ) STRICT, WITHOUT ROWID;
     CREATE INDEX ringmq_key_usages_by_due ON ringmq_key_usages (at_ms + due_ms);
-    UPDATE ringmq_schema SET version = ${keyLimitsVersion};
+    UPDATE ringmq_schema SET version = 3;
   `)
 }

@@ -1,7 +1,4 @@
-/**
- * Stores jobs in a SQLite file, for any number of processes on one machine. Until a file first needs one of the
- * optional features, its calls run only the statements of jobs.ts.
- */
+/** Stores jobs in a SQLite file, for any number of processes on one machine. */
 import type { Clock } from '../../base/clock.ts'
 import { recogniseCopies } from '../../base/host/copies.ts'
 import { programClock } from '../../base/host/program-time.ts'
@@ -19,7 +16,6 @@ import { SQLiteNodes } from './nodes.ts'
 import { LocalSchedules } from '../schedules/local-schedules.ts'
 import { SQLiteSchedules } from './schedules.ts'
 import {
-  holdsKey,
   type JobCounts,
   type JobKey,
   type JobState,
@@ -40,7 +36,6 @@ import type {
   StoredLimits,
   StoredStatus
 } from '../storage/storage-features.ts'
-import { SuccessorWatchdog } from '../storage/successor-watchdog.ts'
 
 /** Options of `new SQLiteStorage()`. */
 export interface SQLiteStorageOptions {
@@ -64,11 +59,7 @@ export interface SQLiteStorageOptions {
 
 const defaultBytesMax = 16 * 1024 ** 3
 
-/**
- * Stores jobs in a SQLite file, for any number of processes on one machine. Once `keep`, keys, limits, flows or
- * schedules have been used, older versions of this library that lack these features can no longer change the file.
- * The same goes for `keyRate` and `holdKey`.
- */
+/** Stores jobs in a SQLite file, for any number of processes on one machine. */
 export class SQLiteStorage implements JobStorage {
   readonly isShared = true
   /** @internal */
@@ -80,11 +71,6 @@ export class SQLiteStorage implements JobStorage {
   readonly #nodes: SQLiteNodes
   readonly #control: SQLiteControl
   readonly #schedules: LocalSchedules
-  /** Unblocks debounced jobs that workers of older RingMQ versions have left blocked, in all topics at once. */
-  readonly #successors = new SuccessorWatchdog(() => this.#transact(() => {
-    this.#control.unblockSuccessors()
-    return this.#control.hasSuccessors
-  }))
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: SQLiteStorageOptions) {
@@ -110,7 +96,6 @@ export class SQLiteStorage implements JobStorage {
   }
 
   async close (): Promise<void> {
-    this.#successors.stop()
     this.#file.close()
   }
 
@@ -123,7 +108,6 @@ export class SQLiteStorage implements JobStorage {
       this.#checkCapacity()
       for (const job of jobs) this.#file.checkNames(job.topic, job.key, job.debounceId)
       return jobs.map(job => {
-        if (job.debounceId !== undefined) this.#successors.add('')
         const known = this.#nodes.findUnique(job)
         return { id: known ?? this.#nodes.insert(job), isNew: known === undefined }
       })
@@ -133,7 +117,7 @@ export class SQLiteStorage implements JobStorage {
   async claim (wanted: readonly string[], count: number, token: string): Promise<StoredJob[]> {
     return await this.#transact(() => {
       const topics = wanted.filter(topic => !this.#control.isPaused(topic))
-      return this.#file.isUpgraded && topics.some(topic => this.#limits.applyTo(topic))
+      return topics.some(topic => this.#limits.applyTo(topic))
         ? this.#limits.claim(topics, count, token)
         : this.#jobs.claim(topics, count, token)
     })
@@ -144,10 +128,7 @@ export class SQLiteStorage implements JobStorage {
       // A transaction may be rolled back and repeated, so only its result counts.
       const { isDone, isCancelled } = await this.#transact(() => {
         let isCancelled = false
-        if (holdsKey(outcome)) this.#file.requireKeyLimits()
-        const isDone = this.#file.isUpgraded
-          ? this.#nodes.settle(job.id, token, outcome, () => (isCancelled = true))
-          : this.#jobs.finish(job.id, token, outcome)
+        const isDone = this.#nodes.settle(job.id, token, outcome, () => (isCancelled = true))
         return { isDone, isCancelled }
       })
       if (isCancelled) onCancelled?.()
@@ -171,7 +152,6 @@ export class SQLiteStorage implements JobStorage {
   async sweep (topics: readonly string[] = []): Promise<number> {
     return await this.#transact(() => {
       const count = this.#jobs.sweep()
-      if (!this.#file.isUpgraded) return this.#jobs.nextDeadlineMs()
       for (const id of this.#jobs.overdue(sweepJobsMax - count)) this.#passDeadline(id)
       this.#control.unblockSuccessors()
       return Math.min(
@@ -297,7 +277,7 @@ export class SQLiteStorage implements JobStorage {
 
   #hasCapacity (): boolean {
     if (this.#file.usedBytes <= this.#bytesMax) return true
-    if (this.#file.isUpgraded) this.#nodes.removeExpired()
+    this.#nodes.removeExpired()
     return this.#file.usedBytes <= this.#bytesMax
   }
 

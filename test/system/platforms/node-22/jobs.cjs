@@ -95,7 +95,7 @@ test('SQLite rolls a failed transaction back, and goes on', async t => {
   t.after(() => queue.stop())
   const database = new DatabaseSync('rollback.db')
   database.exec(
-    "CREATE TRIGGER refuse BEFORE INSERT ON jobs WHEN new.topic = 'bad' BEGIN SELECT RAISE(ABORT, 'no'); END"
+    "CREATE TRIGGER refuse BEFORE INSERT ON ringmq_jobs_2 WHEN new.topic = 'bad' BEGIN SELECT RAISE(ABORT, 'no'); END"
   )
   database.close()
   const puts = await Promise.allSettled([queue.put('good', 'a'), queue.put('bad', 'b')])
