@@ -5,6 +5,9 @@
  * The search for a given time picks chunks by their largest timestamps. The search for the largest timestamp begins in
  * the local log, and downloads only chunks that could beat its result. Either starts again if the partition's start or
  * the local start has moved meanwhile, and gives `OFFSET_NOT_AVAILABLE` after 5 s.
+ *
+ * A search is a task. Between its awaits it changes only this class's fields, the caches of downloads and the log's
+ * suspects.
  */
 import { BoundedMap } from '../../../base/collections/bounded.ts'
 import type { Offset } from '../../../base/ids.ts'

@@ -1,6 +1,7 @@
 /**
  * A long sequence of reads and requests that runs beside an actor. Only the actor may send messages or change its own
- * state, so the task waits for it at each such step. The actor must offer it every message.
+ * state, so the task waits for it at each such step. The first comment of the task's owner lists the state that is
+ * exempt from this. The actor must offer the task every message.
  */
 import type { Message, Post } from '../../../base/effect.ts'
 import type { ActorId } from '../../../base/ids.ts'

@@ -1,6 +1,13 @@
 /**
  * A replica's part in repairs: it verifies hints of damage, repairs its own segments, and reads batches for the others.
  * See docs/internals/storage.md.
+ *
+ * The checks and repairs run as one {@link ActorTask} at a time. It may read the whole replica, which can change at
+ * every await. Outside `task.inActor`, it changes only this state:
+ *
+ * - `log.damage`: the suspects, the list of damage and its file, and the file that stands in for a lost segment
+ * - `#segments`, with each {@link SegmentRepair} and the file of its copy
+ * - `#hasRepaired`, the consent's `needsCheck`, and the thread's `isCopying`
  */
 import { assert } from '../../../base/assert.ts'
 import { backOffMs } from '../../../base/back-off.ts'

@@ -7,6 +7,7 @@
  * Invariant: nothing is removed or overwritten before its replacement is verified and synced. The replica keeps its log
  * and its vote, and goes on replicating, so any number of replicas may repair themselves at once.
  */
+import { assert } from '../../../base/assert.ts'
 import type { MemberId, Offset } from '../../../base/ids.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { isDiskFull } from '../../../storage/disk/disk.ts'
@@ -154,8 +155,13 @@ export class SegmentRepair {
   }
 
   async #rebuild (task: ActorTask, segment: Segment, how: Rebuild, maySwap: () => boolean): Promise<boolean> {
-    const { rebuilds } = this.#replica.log
+    const { log } = this.#replica
+    const { rebuilds } = log
     const output = { ...await rebuilds.copy(segment, how, task.signal), mayHaveGrown: this.#mayGrow }
-    return await task.inActor(out => maySwap() ? rebuilds.swap(segment, output, out) : rebuilds.discard(segment))
+    return await task.inActor(out => {
+      assert(this.#repairs.isCopying, 'the thread copies no other segment meanwhile')
+      assert(!log.compaction.isRunning || !log.segments.includes(segment), 'no compaction begins in a damaged log')
+      return maySwap() ? rebuilds.swap(segment, output, out) : rebuilds.discard(segment)
+    })
   }
 }

@@ -2,6 +2,7 @@
  * Replaces a closed segment by a copy that has batches from another replica. The segment stays untouched until the copy
  * is whole and synced, and is then swapped like a compacted one. A new file also avoids the blocks that have failed.
  */
+import { assert } from '../../../base/assert.ts'
 import type { EffectSink } from '../../../base/effect.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { batchBytesOf } from '../../../protocol/record/record-batch.ts'
@@ -92,6 +93,10 @@ export class SegmentRebuilds {
   swap (segment: Segment, output: Output, out: EffectSink): Promise<boolean> {
     const { files, jobs, appender, canSave } = this.#log
     if (!canSave()) return this.discard(segment)
+    if (files.segments.includes(segment)) {
+      assert(segment.base < files.writing.base, 'only a closed segment is swapped')
+      assert(this.endOf(segment) <= files.highWatermark, 'only a committed segment is swapped')
+    }
     // A follower must not get a value from the cache and then miss its deletion in the new file.
     appender.dropBelow(this.endOf(segment))
     return new Promise(resolve => {
