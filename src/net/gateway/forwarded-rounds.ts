@@ -4,10 +4,10 @@
  * its partitions.
  */
 import { forwardedMax, type ForwardConditions, type ConditionsTried, Tried } from '../../actors/partition/messages.ts'
-import type { TopicId } from '../../base/ids.ts'
+import type { ActorId, TopicId } from '../../base/ids.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
-import type { Gateway } from './gateway.ts'
-import { askLeader } from './partition-leaders.ts'
+import type { Reply } from '../../runtime/actor.ts'
+import { askLeader, type LeaderCaller } from './partition-leaders.ts'
 
 /**
  * How long a round waits for a leader. It is short, because a failed broker delays the conditions of all partitions.
@@ -17,12 +17,17 @@ const pauseMs = 20
 /** The most partitions that are asked at once. */
 const inFlightMax = 50
 
+interface Host extends LeaderCaller {
+  tell(target: ActorId, reply: Reply): void
+  onTimer(delayMs: number, waiter: { timeUp(): void }): unknown
+}
+
 export class ForwardedRounds {
-  readonly #gateway: Gateway
+  readonly #gateway: Host
   /** The requests for the next rounds of each topic that has a round running. Each partition has at most one. */
   readonly #waiting = new Map<TopicId, ForwardConditions[]>()
 
-  constructor (gateway: Gateway) {
+  constructor (gateway: Host) {
     this.#gateway = gateway
   }
 

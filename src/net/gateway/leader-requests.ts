@@ -8,12 +8,20 @@ import type { ActorId } from '../../base/ids.ts'
 import { groupsTopic, transactionsTopic } from '../../protocol/domain/internal-topics.ts'
 import type { AskLeader, Place, TopicUnknown } from '../../replication/replica/link-messages.ts'
 import { type Reply, undeliverable } from '../../runtime/actor.ts'
-import type { ActorRequest } from './actor-request.ts'
-import type { Gateway } from './gateway.ts'
+import type { ActorRequest, AnswerTo, BodyOf, RequestKind } from './actor-request.ts'
 import type { MetadataCache } from './metadata-cache.ts'
 import { addressTo, type Leader, leaderOf } from './partition-leaders.ts'
 
-export interface Router extends Pick<Gateway, 'metadata' | 'controller' | 'links' | 'call'> {
+export interface Router {
+  readonly metadata: MetadataCache
+  readonly controller: ActorId
+  readonly links: ActorId
+  call<Kind extends RequestKind>(
+    to: ActorId,
+    body: BodyOf<Kind>,
+    waitMs: number,
+    then: (reply: AnswerTo<Kind>) => void
+  ): void
   tell(target: ActorId, reply: Reply): void
 }
 

@@ -2,7 +2,7 @@
 import { noActor, noNode, type TopicImage } from '../../actors/controller/messages.ts'
 import { type ActorId, groupOf, type MemberId, type RaftGroupKey } from '../../base/ids.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
-import type { Gateway } from './gateway.ts'
+import type { Reply } from '../../runtime/actor.ts'
 import type { MetadataCache } from './metadata-cache.ts'
 import {
   type ActorRequest,
@@ -41,9 +41,16 @@ export function addressTo (
     : { target: links, request: { kind: 'ask-partition', ...leader, body: request, waitMs } }
 }
 
+/** The part of the gateway that is needed to reach a leader. */
+export interface LeaderCaller {
+  readonly metadata: MetadataCache
+  readonly links: ActorId
+  callAsync(target: ActorId, request: ActorRequest, deadlineMs: number): Promise<Reply>
+}
+
 /** Like `Gateway.callAsync`, for a leader on any broker. */
 export async function callLeader<Kind extends RequestKind> (
-  gateway: Gateway,
+  gateway: LeaderCaller,
   leader: Leader,
   body: BodyOf<Kind>,
   waitMs: number
@@ -54,7 +61,7 @@ export async function callLeader<Kind extends RequestKind> (
 
 /** Returns the reply of the partition's leader, or undefined if there is no leader, no reply, or an error in it. */
 export async function askLeader<Kind extends RequestKind> (
-  gateway: Gateway,
+  gateway: LeaderCaller,
   topic: TopicImage | undefined,
   index: number,
   body: BodyOf<Kind>,
