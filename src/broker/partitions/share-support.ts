@@ -1,6 +1,6 @@
 /** Gives the share groups of a thread's partitions their code, memory, files, metrics and log lines. */
 import { Partition } from '../../actors/partition/partition.ts'
-import type { LoadShareGroups } from '../../actors/partition/reading/share-loader.ts'
+import type { LoadShareGroups } from '../../actors/partition/share/share-loader.ts'
 import { ShareMemory } from '../../actors/partition/share/memory.ts'
 import type { ShareClock, ShareEvents, ShareServices } from '../../actors/partition/share/io.ts'
 import type { ShareGroups } from '../../actors/partition/share/share-groups.ts'

@@ -1,6 +1,6 @@
 /** Plays the sequences of events of a partition that moves to another thread with its share states. */
 import t from 'tap'
-import { ShareLoader } from '../../../../src/actors/partition/reading/share-loader.ts'
+import { ShareLoader } from '../../../../src/actors/partition/share/share-loader.ts'
 import { shareLimits } from '../../../../src/actors/partition/share/limits.ts'
 import { packWindow, unpackWindow } from '../../../../src/actors/partition/share/moved-window.ts'
 import { Parking } from '../../../../src/actors/partition/share/parking/parking.ts'

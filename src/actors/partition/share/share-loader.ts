@@ -4,11 +4,11 @@
  */
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Message, Outbox } from '../../../runtime/actor.ts'
-import { shareLimits } from '../share/limits.ts'
-import type { ShareFailed, ShareRequest, ShareUnwatch } from '../share/messages.ts'
-import type { ShareIo, ShareServices } from '../share/io.ts'
-import type { ShareGroups } from '../share/share-groups.ts'
-import type { MovedState } from '../share/share-state.ts'
+import { shareLimits } from './limits.ts'
+import type { ShareFailed, ShareRequest, ShareUnwatch } from './messages.ts'
+import type { ShareIo, ShareServices } from './io.ts'
+import type { ShareGroups } from './share-groups.ts'
+import type { MovedState } from './share-state.ts'
 import { expectsReply, rejection } from '../messages.ts'
 
 type PartitionIo = Omit<ShareIo, keyof ShareServices>

@@ -1,9 +1,9 @@
 /** A partition's first share request loads the code of share groups. */
 import t from 'tap'
-import { ShareLoader } from '../../../src/actors/partition/reading/share-loader.ts'
-import { shareLimits } from '../../../src/actors/partition/share/limits.ts'
-import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
-import { ActorKit, KitOutbox } from '../../runtime/kit.ts'
+import { ShareLoader } from '../../../../src/actors/partition/share/share-loader.ts'
+import { shareLimits } from '../../../../src/actors/partition/share/limits.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { ActorKit, KitOutbox } from '../../../runtime/kit.ts'
 
 const { NONE, NOT_LEADER_OR_FOLLOWER } = ErrorCode
 
