@@ -3,7 +3,7 @@
  * what they are told.
  */
 import type { ActorId, MemberId, PartitionIndex, TopicId } from '../../../src/base/ids.ts'
-import type { JobSettings } from '../../../src/actors/partition/jobs/job-queue.ts'
+import type { JobSettings } from '../../../src/actors/partition/jobs/leader-queue.ts'
 import type { DedupConfig } from '../../../src/actors/partition/writing/deduplication.ts'
 import type { PartitionConfig } from '../../../src/actors/partition/messages.ts'
 import { PendingJobs } from '../../../src/actors/partition/jobs/pending-jobs.ts'

@@ -1,6 +1,6 @@
 /** Bugs that need no crash to show: a slow or full disk, a planned change of leaders, or a long time is enough. */
 import { JobEntries } from '../../../src/actors/partition/jobs/queue/job-entries.ts'
-import { JobQueue } from '../../../src/actors/partition/jobs/job-queue.ts'
+import { LeaderQueue } from '../../../src/actors/partition/jobs/leader-queue.ts'
 import { Pauses } from '../../../src/actors/partition/jobs/queue/pauses.ts'
 import { Reservations } from '../../../src/actors/partition/jobs/queue/reservations.ts'
 import { Deletions } from '../../../src/actors/partition/cleanup/deletions.ts'
@@ -84,7 +84,7 @@ export const normalOperation: readonly Mutation[] = [
             nowMs = now
             truth.call(this, message, out, now)
           }),
-        overrideWithin(JobQueue.prototype, 'handle', () => () => {
+        overrideWithin(LeaderQueue.prototype, 'handle', () => () => {
           requestedMs = nowMs
         }),
         override(Reservations.prototype, 'restart', () => () => {}),

@@ -1,6 +1,6 @@
 /**
  * The jobs in a partition of `__jobs`. Every replica replays them from the log, and the leader serves them through a
- * {@link JobQueue}.
+ * {@link LeaderQueue}.
  */
 import { expiryMsOf } from '../../../base/timing/dates.ts'
 import type { Message } from '../../../base/effect.ts'
@@ -10,18 +10,18 @@ import type { PendingStatus } from '../../../protocol/domain/pending-status.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Pending, type PendingOptions } from '../pending/pending.ts'
 import type { PendingRetry } from '../pending/slot-bodies.ts'
-import { type JobEvent, JobQueue, type JobQueueOptions, type QueueCounts } from './job-queue.ts'
+import { type JobEvent, LeaderQueue, type LeaderQueueOptions, type QueueCounts } from './leader-queue.ts'
 import type { JobRuns } from './queue/job-runs.ts'
 import { isJobMessage, reject, type JobMessage } from './messages.ts'
 import type { ReportUse } from '../../common/quota-messages.ts'
 import type { ReportLimit } from '../../../runtime/metrics/shared-limits.ts'
 
 export class PendingJobs extends Pending {
-  readonly #queue: JobQueue
+  readonly #queue: LeaderQueue
 
-  constructor (options: PendingOptions & JobQueueOptions) {
+  constructor (options: PendingOptions & LeaderQueueOptions) {
     super({ ...options, holdsJobs: true })
-    this.#queue = new JobQueue(options, this.busy, this.time, {
+    this.#queue = new LeaderQueue(options, this.busy, this.time, {
       isDiskFull: () => this.space.isShortForClaims,
       isDiskLow: () => this.space.isShortForDeliveries,
       expiryMs: now => Math.min(expiryMsOf(options, now), this.time.heldAtMs)

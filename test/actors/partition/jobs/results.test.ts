@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import { takenBackErrors } from '../../../../src/actors/partition/jobs/queue/job-changes.ts'
 import { type JobLimits, jobLimitsOf } from '../../../../src/actors/partition/jobs/job-limits.ts'
-import type { JobSettings } from '../../../../src/actors/partition/jobs/job-queue.ts'
+import type { JobSettings } from '../../../../src/actors/partition/jobs/leader-queue.ts'
 import { idleWaitMsMax } from '../../../../src/actors/partition/jobs/messages.ts'
 import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'

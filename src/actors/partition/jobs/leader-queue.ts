@@ -92,7 +92,7 @@ export interface JobSettings {
   readonly onDebouncedKick?: ((tube: string, count: number) => void) | undefined
 }
 
-export interface JobQueueOptions
+export interface LeaderQueueOptions
   extends JobSettings, Pick<NewJobsOptions, 'replica' | 'state' | 'limits' | 'stateMemory'>
 {
   readonly reads: PendingReads
@@ -102,7 +102,7 @@ export interface JobQueueOptions
 type Frequent = 'put-jobs' | 'claim-jobs' | 'finish-job' | 'wait-jobs'
 type Handlers = { [R in JobRequest as Exclude<R['kind'], Frequent>]: (request: R, out: Outbox) => void }
 
-export class JobQueue {
+export class LeaderQueue {
   /** Keeps the tubes and other in-memory indexes up to date. The store reports each change of a job to it. */
   readonly placement: Placement
   readonly runs: JobRuns
@@ -142,7 +142,7 @@ export class JobQueue {
   #timeAt = Infinity
   #timer: TimerId | undefined
 
-  constructor (options: JobQueueOptions, busy: BusySlots, time: QueueTime, host: QueueHost) {
+  constructor (options: LeaderQueueOptions, busy: BusySlots, time: QueueTime, host: QueueHost) {
     const { replica, reads, state, limits, stateMemory } = options
     const jobLimits = followMemory(options.jobLimits ?? jobLimitsOf(), stateMemory)
     const { onDebouncedKick = () => {} } = options
