@@ -44,6 +44,7 @@ import { Kicks } from './queue/kicks.ts'
 import { KeyUsages } from './limits/key-usages.ts'
 import { LimitSlots } from './limits/limit-slots.ts'
 import { type FromClient, isRepeatable, type JobMessage, type JobRequest, type JobsPut, reject } from './messages.ts'
+import { JobAdmission, type JobAdmissionOptions } from './queue/job-admission.ts'
 import { NewJobs, type NewJobsOptions, type Put } from './queue/new-jobs.ts'
 import { Pauses } from './queue/pauses.ts'
 import { Placement } from './queue/placement.ts'
@@ -93,7 +94,7 @@ export interface JobSettings {
 }
 
 export interface LeaderQueueOptions
-  extends JobSettings, Pick<NewJobsOptions, 'replica' | 'state' | 'limits' | 'stateMemory'>
+  extends JobSettings, Pick<NewJobsOptions, 'replica' | 'state'>, Pick<JobAdmissionOptions, 'limits' | 'stateMemory'>
 {
   readonly reads: PendingReads
 }
@@ -117,6 +118,7 @@ export class LeaderQueue {
   readonly #responses: JobResponses
   readonly #claims: Claims
   readonly #views: JobViews
+  readonly #admission: JobAdmission
   readonly #newJobs: NewJobs
   readonly #histories: JobHistories
   readonly #changes: JobChanges
@@ -199,10 +201,11 @@ export class LeaderQueue {
     const cancellations = this.#cancellations = new Cancellations({ ...shared, changes })
     const flowCancels = this.#flowCancels = new FlowCancels({ ...shared, changes, receipts, statuses })
     const respond = this.#respondToPut.bind(this)
+    const admission = this.#admission = new JobAdmission({ ...shared, limits, stateMemory, results })
     const newJobs = this.#newJobs = new NewJobs(
-      { ...shared, state, limits, stateMemory, results, flowCancels, receipts, holds, respond }
+      { ...shared, state, admission, results, flowCancels, receipts, holds, respond }
     )
-    this.runs = new JobRuns({ ...shared, state, newJobs })
+    this.runs = new JobRuns({ ...shared, state, admission, newJobs })
     const pauses = this.#pauses = new Pauses({ ...shared, newJobs, receipts })
     const limitSlots = this.#limitSlots = new LimitSlots({ ...shared, claims, newJobs, receipts })
     const placement = this.placement = new Placement({
@@ -453,7 +456,7 @@ export class LeaderQueue {
 
   measureLimits (report: ReportLimit): void {
     if (!this.#isReady) return
-    for (const part of [this.#newJobs, this.#claims, this.#waiters, this.#limitSlots]) part.measureLimits(report)
+    for (const part of [this.#admission, this.#claims, this.#waiters, this.#limitSlots]) part.measureLimits(report)
   }
 
   checkInvariants (): void {

@@ -41,7 +41,7 @@ interface Account extends TubeShare {
 }
 
 /** What one put adds to each quota. */
-export interface Charge {
+export interface QuotaCharge {
   readonly amounts: Map<Account, TubeShare>
   /** Its new tubes, keys and debounce ids. Later puts do not count those again, and are applied after this one. */
   readonly names: Set<string>
@@ -71,8 +71,8 @@ export class JobQuotas {
   }
 
   /** Returns what new jobs add, or undefined if no quota applies to them. */
-  chargeOf (jobs: readonly NewJob[]): Charge | undefined {
-    let charge: Charge | undefined
+  chargeOf (jobs: readonly NewJob[]): QuotaCharge | undefined {
+    let charge: QuotaCharge | undefined
     for (const { tube: name, key, debounceId, keepMs = 0 } of jobs) {
       const tube = this.#tables.tubes.find(name)
       const accounts = (tube?.accounts ?? this.accountsOf(name)) as readonly Account[]
@@ -96,14 +96,14 @@ export class JobQuotas {
   }
 
   /** Returns what a pause or limits add, which keep a tube without jobs. */
-  chargeOfSetting (tube: string): Charge | undefined {
+  chargeOfSetting (tube: string): QuotaCharge | undefined {
     const charge = this.areSet ? this.chargeOf([{ tube } as NewJob]) : undefined
     for (const added of charge?.amounts.values() ?? []) added.jobs = 0
     return charge
   }
 
   /** Returns the text of a refusal, or undefined if the charge fits. */
-  refusal (charge: Charge | undefined, origin: PutJobs['origin'] | 'unknown' = 'producer'): string | undefined {
+  refusal (charge: QuotaCharge | undefined, origin: PutJobs['origin']): string | undefined {
     if (charge === undefined) return undefined
     for (const [account, added] of charge.amounts) {
       const { quota, coming, lowest } = account
@@ -114,7 +114,7 @@ export class JobQuotas {
         const allowance = allowanceOf(kind, limit)
         const most = origin === 'worker'
           ? Math.max(limit, lowest[kind]) + allowance
-          : limit + (origin === 'unknown' ? Math.min(account.running, allowance) : 0)
+          : limit + (origin === undefined ? Math.min(account.running, allowance) : 0)
         if (account[kind] + coming[kind] + added[kind] > most) return quotaRefusalText(quota, kind, added[kind])
       }
     }
@@ -122,7 +122,7 @@ export class JobQuotas {
   }
 
   /** Counts a put from its acceptance (1) until its jobs are in their tubes (-1). */
-  count (charge: Charge | undefined, times: 1 | -1): void {
+  count (charge: QuotaCharge | undefined, times: 1 | -1): void {
     if (charge === undefined) return
     for (const [{ coming }, added] of charge.amounts) for (const kind of kinds) coming[kind] += times * added[kind]
     for (const name of charge.names) this.#comingNames[times === 1 ? 'add' : 'delete'](name)
@@ -151,7 +151,7 @@ export class JobQuotas {
   }
 
   /** Adds a name to the charge, and returns true, unless the charge or a put in flight has it already. */
-  #claim ({ names }: Charge, name: string): boolean {
+  #claim ({ names }: QuotaCharge, name: string): boolean {
     return !this.#comingNames.has(name) && names.size < names.add(name).size
   }
 

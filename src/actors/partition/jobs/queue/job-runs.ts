@@ -19,6 +19,7 @@ import type { JobAccess } from '../job-access.ts'
 import type { JobDependencies } from '../job-dependencies.ts'
 import { atOnce, optionalColumnsOf } from '../job-slots.ts'
 import { type NewJob, ttrMsMax } from '../messages.ts'
+import type { Charge, JobAdmission } from './job-admission.ts'
 import type { NewJobs } from './new-jobs.ts'
 
 const { tubeBytesMax, priorityMax, bodyBytesMax } = jobBounds
@@ -27,6 +28,7 @@ const delayMsMax = ttrMsMax
 
 export interface JobRunsOptions extends JobDependencies<'replica' | 'access' | 'tables' | 'time' | 'bodies'> {
   readonly state: { highestJob: number }
+  readonly admission: JobAdmission
   readonly newJobs: NewJobs
 }
 
@@ -40,7 +42,7 @@ export class JobRuns implements Runs {
   }
 
   get hasCapacity (): boolean {
-    return this.#options.newJobs.hasCapacity
+    return this.#options.admission.hasCapacity
   }
 
   check ({ template }: SetSchedule): Rejection | undefined {
@@ -74,18 +76,16 @@ export class JobRuns implements Runs {
   }
 
   fits (slot: number, payload: Uint8Array): boolean {
-    const { newJobs } = this.#options
-    const jobs = newJobsOf(this.#jobsOf(slot, payload))
-    return newJobs.hasCapacity && (jobs.length === 1 || newJobs.hasCapacityFor(jobs)) &&
-      newJobs.quotaRefusal(jobs) === undefined && newJobs.hasMemoryFor(jobs)
+    const { admission } = this.#options
+    return admission.hasCapacity && admission.refusal(this.#chargeOf(slot, payload), 'producer') === undefined
   }
 
   quotaRefusal (slot: number, payload: Uint8Array): string | undefined {
-    return this.#options.newJobs.quotaRefusal(newJobsOf(this.#jobsOf(slot, payload)))
+    return this.#options.admission.quotaRefusal(this.#chargeOf(slot, payload), 'producer')?.text
   }
 
   countReceipts (count: number): void {
-    this.#options.newJobs.scheduleReceipts = count
+    this.#options.admission.scheduleReceipts = count
   }
 
   start ({ slot, name, tickMs, payload }: Run, entries: EntryWriter, dateMs: number): StartedRun | undefined {
@@ -111,6 +111,10 @@ export class JobRuns implements Runs {
     const { replica, state } = this.#options
     const frame = { type: entries.type, offsets: 1, timestampMs: dateMs }
     return replica.append(entries.frame(0, frame, state.highestJob), out)
+  }
+
+  #chargeOf (slot: number, payload: Uint8Array): Charge {
+    return this.#options.admission.chargeOfRun(newJobsOf(this.#jobsOf(slot, payload)))
   }
 
   #jobsOf (slot: number, body: Uint8Array): ScheduledJobs<TemplateJob> {
