@@ -15,7 +15,7 @@
 import type { MemberId } from '../../base/ids.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { memoryShortageText } from '../../protocol/domain/refusal-texts.ts'
-import { QuotaIndex, type QuotaSet } from '../../protocol/domain/prefix-quota.ts'
+import { QuotaIndex, type QuotaKind, type QuotaSet, type StoredQuota } from '../../protocol/domain/prefix-quota.ts'
 import type { Configuration } from '../../replication/raft/configuration.ts'
 import type { Fullness, MemoryBudget } from '../../runtime/memory-budget.ts'
 
@@ -40,6 +40,18 @@ export interface Growth {
   readonly isSmall?: boolean
   /** Whether the entries come from work that drains a backlog. */
   readonly drains?: boolean | 'perhaps'
+  /** What the entries add to the quotas for a name. */
+  readonly quota?: QuotaGrowth | undefined
+}
+
+export interface QuotaGrowth {
+  readonly kind: QuotaKind
+  /** The default is the partition's topic. */
+  readonly name?: string | undefined
+  readonly usedOf: (quota: StoredQuota) => number
+  readonly added: number
+  /** Whether the quota's allowance applies. */
+  readonly drains?: boolean | undefined
 }
 
 export interface MemoryRefusal {
@@ -53,8 +65,8 @@ export interface Shortage {
   readonly text: string
 }
 
-/** The memory of one partition's replicas, and the quotas that divide it. */
-export interface ReplicaMemory {
+/** Admits new state to one partition, by the quotas for names and the memory of its replicas. */
+export interface Admission {
   readonly topic?: string | undefined
   /** Returns the cluster's quotas for names, as the same object until they change. */
   readonly quotas?: () => QuotaIndex
@@ -66,10 +78,10 @@ export interface ReplicaMemory {
   isShortAnywhere?(): boolean
   /** Returns undefined, at next to no cost, if all replicas have room. */
   shortage(): Shortage | undefined
-  /** Returns undefined if the entries may be added, and then counts them. */
+  /** Checks the quota, and then the memory. Returns undefined if the entries may be added, and then counts them. */
   refusal(kind: StateKind, growth: Growth): MemoryRefusal | undefined
 }
-export const unlimitedMemory: ReplicaMemory = { shortage: () => undefined, refusal: () => undefined }
+export const unlimitedMemory: Admission = { shortage: () => undefined, refusal: () => undefined }
 
 interface Allowance {
   left: number
@@ -115,7 +127,7 @@ export class StateMemory {
     this.#options = options
   }
 
-  of (replica: { readonly configuration: Configuration }, topic?: string): ReplicaMemory {
+  of (replica: { readonly configuration: Configuration }, topic?: string): Admission {
     const isReplica = ({ member }: BrokerShortage): boolean => {
       const { voters, outgoing, learners } = replica.configuration
       return voters.includes(member) || outgoing.includes(member) || learners.includes(member)
@@ -134,7 +146,7 @@ export class StateMemory {
       usableBytes: () => (memory.usableBytes ?? Infinity) / (memory.fullness === 'room' ? 1 : 3),
       shortage,
       isShortAnywhere: this.#isShortAnywhere,
-      refusal: (kind, growth) => this.#refusal(shortage(), kind, growth)
+      refusal: (kind, growth) => this.#quotaRefusal(topic, kind, growth) ?? this.#refusal(shortage(), kind, growth)
     }
   }
 
@@ -167,6 +179,13 @@ export class StateMemory {
         return { member, isCritical, sinceMs, text: memoryShortageText(name), allowances: new Map() }
       })
       .sort((a, b) => Number(b.isCritical) - Number(a.isCritical))
+  }
+
+  #quotaRefusal (topic = '', kind: StateKind, { quota }: Growth): MemoryRefusal | undefined {
+    const text = quota &&
+      this.#quotas().refusal(quota.name ?? topic, quota.kind, quota.usedOf, quota.added, quota.drains)
+    if (text === undefined) return undefined
+    return { errorCode: backlogs.has(kind) ? ErrorCode.POLICY_VIOLATION : ErrorCode.NOT_ENOUGH_REPLICAS, text }
   }
 
   #refusal (shortage: BrokerShortage | undefined, kind: StateKind, growth: Growth): MemoryRefusal | undefined {

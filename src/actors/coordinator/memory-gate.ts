@@ -3,7 +3,7 @@
  * size, so it is weighed by its bytes. Routine growth of existing groups and transactions has an allowance of its own,
  * which a flood of new or large ones cannot spend.
  */
-import { type ReplicaMemory, unlimitedMemory } from '../common/state-memory.ts'
+import { type Admission, type QuotaGrowth, unlimitedMemory } from '../common/state-memory.ts'
 
 /** The bytes that count as one entry of an allowance. They take several times as much on the heap. */
 export const entryBytes = 256
@@ -12,7 +12,7 @@ export const routineBytes = 2048
 
 export class MemoryGate {
   readonly #kind: 'groups' | 'transactions'
-  readonly #memory: ReplicaMemory
+  readonly #memory: Admission
 
   constructor (kind: 'groups' | 'transactions', memory = unlimitedMemory) {
     this.#kind = kind
@@ -20,9 +20,15 @@ export class MemoryGate {
   }
 
   /** Returns why the coordinator cannot grow, or undefined if it can. */
-  refusal (heldBytes: number, addedBytes: number, isRoutine: boolean, name: string): string | undefined {
-    if (addedBytes <= 0 || this.#memory.shortage() === undefined) return undefined
+  refusal (
+    heldBytes: number,
+    addedBytes: number,
+    isRoutine: boolean,
+    name: string,
+    quota?: QuotaGrowth
+  ): string | undefined {
+    if (addedBytes <= 0 || (quota === undefined && this.#memory.shortage() === undefined)) return undefined
     const growth = { table: this, held: heldBytes / entryBytes, added: addedBytes / entryBytes, drains: isRoutine }
-    return this.#memory.refusal(this.#kind, { ...growth, name })?.text
+    return this.#memory.refusal(this.#kind, { ...growth, name, quota })?.text
   }
 }

@@ -20,7 +20,7 @@ import type { BrokerConfig } from '../../config/config.ts'
 import type { ActorId } from '../../base/ids.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import type { LogEntries } from '../../replication/replica/log-entries.ts'
-import type { ReplicaMemory } from '../../actors/common/state-memory.ts'
+import type { Admission } from '../../actors/common/state-memory.ts'
 import { SnapshotTurn } from '../../replication/replica/pacing/snapshot-turn.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 import type { Logger } from '../../base/logging/logger.ts'
@@ -40,7 +40,7 @@ export interface ShardDependencies {
   readonly clock: GuardedClock
   readonly network: ActorId
   readonly catalog: TopicCatalog
-  readonly stateMemory: ReplicaMemory
+  readonly stateMemory: Admission
   readonly memory: MemoryBudget
   readonly logger: Logger
   readonly gateway: () => Gateway | undefined

@@ -7,7 +7,7 @@ import { assert } from '../../../base/assert.ts'
 import { stemOf, type StoredQuota } from '../../../protocol/domain/prefix-quota.ts'
 import type { QuotaUse } from '../../common/quota-messages.ts'
 import type { GroupConfig } from './group-config.ts'
-import type { ReplicaMemory } from '../../common/state-memory.ts'
+import type { QuotaGrowth, Admission } from '../../common/state-memory.ts'
 import { MemoryGate, routineBytes } from '../memory-gate.ts'
 
 export class Usage {
@@ -45,10 +45,10 @@ export class Budget {
   readonly undecided = new Usage()
   readonly #saved: SavedState
   readonly #gate: MemoryGate
-  readonly #memory: ReplicaMemory | undefined
+  readonly #memory: Admission | undefined
 
   /** @param saved The groups' committed state, whose usage also counts against the limits. */
-  constructor (config: GroupConfig, saved: SavedState, memory?: ReplicaMemory) {
+  constructor (config: GroupConfig, saved: SavedState, memory?: Admission) {
     this.config = config
     this.#saved = saved
     this.#gate = new MemoryGate('groups', memory)
@@ -81,10 +81,10 @@ export class Budget {
     if (bytes <= 0) return undefined
     const { groups, shares } = this.#saved
     const exists = groups.has(groupId)
-    const overQuota = exists
+    const quota: QuotaGrowth | undefined = exists
       ? undefined
-      : this.#memory?.quotas?.().refusal(groupId, 'groups', quota => this.#countUnder(quota), 1)
-    return overQuota ?? this.#gate.refusal(this.bytes + shares.bytes, bytes, bytes <= routineMax && exists, groupId)
+      : { kind: 'groups', name: groupId, usedOf: quota => this.#countUnder(quota), added: 1 }
+    return this.#gate.refusal(this.bytes + shares.bytes, bytes, bytes <= routineMax && exists, groupId, quota)
   }
 
   measureQuotas (): QuotaUse[] {

@@ -6,7 +6,7 @@ import { assert } from '../../../base/assert.ts'
 import { type Dates, dueMsOf, expiryMsOf } from '../../../base/timing/dates.ts'
 import { appliesTo, type StoredQuota } from '../../../protocol/domain/prefix-quota.ts'
 import type { QuotaUse } from '../../common/quota-messages.ts'
-import type { ReplicaMemory } from '../../common/state-memory.ts'
+import type { Admission } from '../../common/state-memory.ts'
 import type { BusyKeys } from '../../../replication/replica/busy-keys.ts'
 import type { Decisions } from '../../../replication/replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -38,7 +38,7 @@ export interface MaintenanceOptions extends Dates {
   readonly busy: BusyKeys<TransactionEntry, unknown>
   readonly deadlines: Deadlines<Outbox>
   readonly config: TransactionConfig
-  readonly stateMemory?: ReplicaMemory
+  readonly stateMemory?: Admission
 }
 
 export class Maintenance {

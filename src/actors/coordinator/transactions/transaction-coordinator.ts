@@ -47,7 +47,7 @@ import {
 } from './transaction-table.ts'
 import { type HeldRequest, WaitingRequests } from './waiting-requests.ts'
 import { tellQuotaUses } from '../../common/quota-messages.ts'
-import type { ReplicaMemory } from '../../common/state-memory.ts'
+import type { Admission } from '../../common/state-memory.ts'
 import { MemoryGate, routineBytes } from '../memory-gate.ts'
 import type { ReportLimit } from '../../../runtime/metrics/shared-limits.ts'
 
@@ -78,7 +78,7 @@ export interface TransactionCoordinatorOptions extends Dates {
   readonly inheritedAtMs?: number
   readonly config?: Partial<TransactionConfig>
   readonly limits?: Partial<EndingLimits>
-  readonly stateMemory?: ReplicaMemory
+  readonly stateMemory?: Admission
 }
 
 export interface TransactionCounts {

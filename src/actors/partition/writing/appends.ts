@@ -49,7 +49,7 @@ import type { Tiering } from '../archive/tiering.ts'
 import type { Maintenance } from '../maintenance.ts'
 import { outgrowsMemory, type UnpackMemory, UnpackQueue } from './unpack-queue.ts'
 import { WaitingAppends } from './waiting-appends.ts'
-import type { MemoryRefusal, ReplicaMemory } from '../../common/state-memory.ts'
+import type { MemoryRefusal, Admission } from '../../common/state-memory.ts'
 
 export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'>, Dates {
   readonly placed: PlacedReplica
@@ -59,7 +59,7 @@ export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'>,
   readonly tiering: Tiering
   readonly rejections: ConfirmedRejections
   readonly check: BatchCheck
-  readonly memory: ReplicaMemory
+  readonly memory: Admission
   readonly metrics: AppendMetrics & TransactionMetrics
   readonly limits: () => PartitionConfig
   /** The maximum number of unflushed bytes. Further batches are rejected with a retriable error. */
@@ -545,14 +545,13 @@ export class Appends {
 function batchRefusal (
   records: Uint8Array,
   { producers, transactions, dedup }: PartitionState,
-  memory: ReplicaMemory,
+  memory: Admission,
   drains = false
 ): MemoryRefusal | undefined {
   const id = producerIdOf(records, 0)
   if (id >= 0 && !producers.hasSequence(id)) {
-    const text = memory.quotas?.().refusal(memory.topic ?? '', 'producers', () => producers.size, 1, drains)
-    if (text !== undefined) return { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, text }
-    const refusal = memory.refusal('producers', { table: producers, held: producers.size, added: 1, drains })
+    const quota = { kind: 'producers', usedOf: () => producers.size, added: 1, drains } as const
+    const refusal = memory.refusal('producers', { table: producers, held: producers.size, added: 1, drains, quota })
     if (refusal !== undefined) return refusal
   }
   if (memory.shortage() === undefined) return undefined

@@ -11,7 +11,7 @@ import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { ReportLimit } from '../../../../runtime/metrics/shared-limits.ts'
 import { SlotState } from '../../../../storage/pending/slots.ts'
-import { type MemoryRefusal, type ReplicaMemory, stateLimits, unlimitedMemory } from '../../../common/state-memory.ts'
+import { type MemoryRefusal, type Admission, stateLimits, unlimitedMemory } from '../../../common/state-memory.ts'
 import type { Results } from '../flows/results.ts'
 import type { JobDependencies } from '../job-dependencies.ts'
 import { chargedSlots, isJob } from '../job-slots.ts'
@@ -55,7 +55,7 @@ export interface Refusal {
 
 export interface JobAdmissionOptions extends JobDependencies<'jobLimits' | 'tables' | 'quotas'> {
   readonly limits: () => { readonly pendingMax: number }
-  readonly stateMemory?: ReplicaMemory | undefined
+  readonly stateMemory?: Admission | undefined
   readonly results: Results
 }
 
@@ -63,7 +63,7 @@ export class JobAdmission {
   /** The number of records kept only to detect retried schedule changes. They do not count toward the job limit. */
   scheduleReceipts = 0
   readonly #options: JobAdmissionOptions
-  readonly #memory: ReplicaMemory
+  readonly #memory: Admission
   /** The sums of the charges in flight. */
   #coming = nothingComing()
 

@@ -166,14 +166,12 @@ export class ScheduleChanges {
         `a partition or job queue has at most ${schedulesMax} schedules: delete some, or use delays for single events`
       ]
     }
-    const overQuota = memory.quotas?.().refusal(
-      tube || memory.topic!,
-      'schedules',
-      quota => this.#table.countUnder(quota),
-      1
-    )
-    if (overQuota !== undefined) return [ErrorCode.POLICY_VIOLATION, overQuota]
-    const refusal = memory.refusal('schedules', { table: this, held: this.#table.count, added: 1 })
+    const refusal = memory.refusal('schedules', {
+      table: this,
+      held: this.#table.count,
+      added: 1,
+      quota: { kind: 'schedules', name: tube || undefined, usedOf: quota => this.#table.countUnder(quota), added: 1 }
+    })
     return refusal && [refusal.errorCode, refusal.text]
   }
 
