@@ -1,7 +1,8 @@
 /**
  * Loads the code of share groups for a partition's first share request, or for the states that have moved here with it.
- * It holds the requests meanwhile.
+ * It holds the requests meanwhile, and takes all of the partition's messages about share groups.
  */
+import type { ActorId } from '../../../base/ids.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Message, Outbox } from '../../../runtime/actor.ts'
 import { shareLimits } from './limits.ts'
@@ -10,6 +11,7 @@ import type { ShareIo, ShareServices } from './io.ts'
 import type { ShareGroups } from './share-groups.ts'
 import type { MovedState } from './share-state.ts'
 import { expectsReply, rejection } from '../messages.ts'
+import type { PartitionMessage } from '../options.ts'
 
 type PartitionIo = Omit<ShareIo, keyof ShareServices>
 
@@ -27,17 +29,26 @@ export interface MovedShares {
   readonly states: readonly MovedState[]
 }
 
+export interface ShareOwner {
+  /** Called for each fetch and acknowledgement, with the network actor that has sent it. */
+  readonly onTraffic: (gateway: ActorId, out: Outbox, now: number) => void
+  /** Called after each event that may have ended the groups' work. */
+  readonly onProgress: (out: Outbox, now: number) => void
+}
+
 export class ShareLoader {
   groups: ShareGroups | undefined
   readonly #load: LoadShareGroups
   readonly #io: PartitionIo
+  readonly #owner: ShareOwner
   readonly #waiting: Array<ShareRequest | ShareUnwatch | ShareFailed> = []
   #isLoading = false
   #moved: MovedShares | undefined
 
-  constructor (load: LoadShareGroups, io: PartitionIo) {
+  constructor (load: LoadShareGroups, io: PartitionIo, owner: ShareOwner) {
     this.#load = load
     this.#io = io
+    this.#owner = owner
   }
 
   get isInUse (): boolean {
@@ -60,7 +71,38 @@ export class ShareLoader {
     this.#beginLoad(out)
   }
 
-  request (request: ShareRequest | ShareUnwatch | ShareFailed, out: Outbox, now: number): void {
+  /** @returns whether the message belongs to share groups */
+  receive (message: PartitionMessage, out: Outbox, now: number): boolean {
+    switch (message.kind) {
+      case 'share-acknowledge':
+      case 'share-acquire':
+        this.#owner.onTraffic(message.replyTo, out, now)
+        this.#request(message, out, now)
+        return true
+      case 'share-watch':
+      case 'share-unwatch':
+      case 'share-failed':
+      case 'share-skip':
+      case 'share-describe-keys':
+        this.#request(message, out, now)
+        return true
+      case 'share-state-checked':
+      case 'share-state-opened':
+      case 'share-read':
+      case 'share-due':
+        this.groups?.handle(message, out, now)
+        break
+      case 'share-loaded':
+        this.#loaded(message, out, now)
+        break
+      default:
+        return false
+    }
+    this.#owner.onProgress(out, now)
+    return true
+  }
+
+  #request (request: ShareRequest | ShareUnwatch | ShareFailed, out: Outbox, now: number): void {
     if (this.groups !== undefined) this.groups.request(request, out, now)
     else if (this.#io.replica.role !== 'leader' || this.#waiting.length >= shareLimits.requestsMax) {
       reject(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
@@ -72,7 +114,7 @@ export class ShareLoader {
     }
   }
 
-  loaded ({ groups }: ShareLoaded, out: Outbox, now: number): void {
+  #loaded ({ groups }: ShareLoaded, out: Outbox, now: number): void {
     const { role, term } = this.#io.replica
     const moved = this.#moved
     if (moved !== undefined && role === 'leader' && term === moved.term) groups?.takeOver(moved.states, out, now)

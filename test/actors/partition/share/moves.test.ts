@@ -143,14 +143,17 @@ t.test('a thread has its own address, so that a move would look like a change of
 
 t.test('the partition moves again, drains or loses its term while the new thread loads the code', async t => {
   for (const term of [1, 2]) {
-    const loader = new ShareLoader(async () => undefined, { replica: { role: 'leader', term } } as never)
+    const loader = new ShareLoader(async () => undefined, { replica: { role: 'leader', term } } as never, {
+      onTraffic: () => {},
+      onProgress: () => {}
+    })
     const out = new KitOutbox(new ActorKit({ receive: () => {} }))
     const leader = new Leader('none').append('a')
     leader.take('anna')
     const moved = { term: 1, states: leader.groups.exportState() }
     loader.takeOver(moved, out)
     t.same([loader.exportState(), loader.isIdle, loader.awaitsAcknowledgements], [moved, false, true])
-    loader.loaded({ kind: 'share-loaded', groups: new Leader('none').append('a').groups }, out, 1)
+    loader.receive({ kind: 'share-loaded', groups: new Leader('none').append('a').groups }, out, 1)
     t.same([loader.isInUse, loader.awaitsAcknowledgements], [term === 1, term === 1])
   }
 })
