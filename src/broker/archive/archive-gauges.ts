@@ -69,7 +69,7 @@ export class ArchiveGauges {
     const topics = this.#topics
     const sum = { archived: 0, backlog: 0, backlogMs: 0 }
     for (const [replica, { counts, actor }] of open) {
-      const status = actor instanceof Partition ? actor.archiveStatus : undefined
+      const status = actor instanceof Partition ? actor.measures.archiveStatus : undefined
       if (status === undefined) continue
       const read = this.#reads.get(replica)
       failures.push(status.failure)

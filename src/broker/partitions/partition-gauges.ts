@@ -129,7 +129,7 @@ export class PartitionGauges {
     let paused = 0
     let unrepaired = 0
     for (const [{ log, undecided }, { counts, actor }] of this.#open) {
-      const size = actor instanceof Partition ? actor.pendingSize : nothingPending
+      const size = actor instanceof Partition ? actor.measures.pendingSize : nothingPending
       const { messages, inDoubt, bytes, keptBytes } = size
       const logBytes = log.bytes
       const topic = topics.get(counts) ?? { bytes: 0, pending: 0 }
@@ -144,16 +144,18 @@ export class PartitionGauges {
       unrepaired += log.damage.count
       if (undecided) sum.leaderless++
       if (!(actor instanceof Partition)) continue
-      neededBytes = Math.max(neededBytes, actor.neededBytes)
-      if (actor.isRetentionPaused) paused++
-      sum.hanging += actor.hangingTransactions
-      overdueMs = Math.max(overdueMs, actor.measureOverdueMs(dateMs))
+      neededBytes = Math.max(neededBytes, actor.measures.neededBytes)
+      if (actor.measures.isRetentionPaused) paused++
+      sum.hanging += actor.measures.hangingTransactions
+      overdueMs = Math.max(overdueMs, actor.measures.measureOverdueMs(dateMs))
     }
     for (const [counts, { bytes, pending }] of topics) {
       counts.set(topicMetrics.logBytes, bytes)
       counts.set(topicMetrics.pendingMessages, pending)
     }
-    const jobs = this.#open.values().map(({ actor }) => actor instanceof Partition ? actor.jobCounts : undefined).find(
+    const jobs = this.#open.values().map(({ actor }) =>
+      actor instanceof Partition ? actor.measures.jobCounts : undefined
+    ).find(
       counts => counts !== undefined
     )
     counters.set(metrics.jobsReady, jobs?.ready ?? 0)
@@ -194,14 +196,14 @@ export class PartitionGauges {
   /** Yields a warning for each schedule on this thread that has no owner or is suspended. */
   *scheduleWarnings (): Generator<string> {
     for (const { topic, actor } of this.#open.values()) {
-      if (actor instanceof Partition) yield* actor.scheduleStatus?.ownerWarnings(topic) ?? []
+      if (actor instanceof Partition) yield* actor.measures.scheduleStatus?.ownerWarnings(topic) ?? []
     }
   }
 
   #measureSchedules (dateMs: number): void {
     const { metrics: counters } = this.#options
     let [count, suspended, nextTickMs] = [0, 0, dateMs]
-    for (const { scheduleStatus: status } of this.partitions()) {
+    for (const { scheduleStatus: status } of this.partitions().map(({ measures }) => measures)) {
       count += status?.count ?? 0
       suspended += status?.suspended ?? 0
       nextTickMs = Math.min(nextTickMs, status?.nextTickMs ?? Infinity)
@@ -217,7 +219,7 @@ export class PartitionGauges {
   #measureLimits (): void {
     this.limits.measure(report => {
       for (const { topic, actor } of this.#open.values()) {
-        if (actor instanceof Partition) actor.measureLimits(report, () => [[topic, 1]])
+        if (actor instanceof Partition) actor.measures.measureLimits(report, () => [[topic, 1]])
       }
       for (const { coordinator } of this.#shards) coordinator?.measureLimits(report)
       const now = this.#options.clock.monotonicMs()
@@ -225,7 +227,7 @@ export class PartitionGauges {
         report,
         () =>
           this.#open.values().map(({ topic, actor }) =>
-            [topic, actor instanceof Partition ? [...actor.measureShares(now)].length : 0] as const
+            [topic, actor instanceof Partition ? [...actor.measures.measureShares(now)].length : 0] as const
           )
       )
     })
@@ -245,7 +247,7 @@ export class PartitionGauges {
   }
 }
 
-const hasHistory = (actor: Actor): boolean => actor instanceof Partition && actor.hasArchivedExtents
+const hasHistory = (actor: Actor): boolean => actor instanceof Partition && actor.measures.hasArchivedExtents
 
 /** Wraps a partition of the job queue or of a coordinator for the watchdog that detects stuck leaders. */
 function serviceOf ({ topic, partition }: PartitionSpec, actor: Partition | Shard, replica: Replica): Service {
@@ -253,9 +255,9 @@ function serviceOf ({ topic, partition }: PartitionSpec, actor: Partition | Shar
   return actor instanceof Partition
     ? {
       ...common,
-      isServing: () => actor.jobCounts !== undefined,
-      appliedEnd: () => actor.jobsEnd,
-      loadProgress: () => actor.jobsLoadProgress
+      isServing: () => actor.measures.jobCounts !== undefined,
+      appliedEnd: () => actor.measures.jobsEnd,
+      loadProgress: () => actor.measures.jobsLoadProgress
     }
     : { ...common, isServing: () => actor.coordinator !== undefined, appliedEnd: () => replica.highWatermark }
 }
@@ -263,7 +265,7 @@ function serviceOf ({ topic, partition }: PartitionSpec, actor: Partition | Shar
 function measureCompaction (counters: ThreadCounters, actors: Iterable<Actor>): void {
   let [dirtyShare, tombstones, awaitingMember] = [0, 0, 0]
   for (const actor of actors) {
-    const status = actor instanceof Partition ? actor.compactionStatus : undefined
+    const status = actor instanceof Partition ? actor.measures.compactionStatus : undefined
     if (status === undefined) continue
     dirtyShare = Math.max(dirtyShare, status.dirtyShare)
     tombstones += status.tombstones

@@ -81,7 +81,7 @@ export class ShareSupport {
     let [fullCount, failingMs] = [0, 0]
     for (const actor of windowBytes > 0 ? actors : []) {
       if (!(actor instanceof Partition)) continue
-      for (const blockage of actor.measureShares(clock.monotonicMs())) {
+      for (const blockage of actor.measures.measureShares(clock.monotonicMs())) {
         if (blockage.isWindowFull) fullCount++
         failingMs = Math.max(failingMs, blockage.failingMs)
       }

@@ -23,7 +23,7 @@ t.test('every replica keeps the newest record of each key, and an idle partition
   await cluster.run(30_000)
   t.same(activity(), before)
   t.ok(cluster.live.every(({ replica }) => replica.quiescent))
-  t.same(cluster.partitions.values().map(({ compactionStatus }) => compactionStatus).toArray()[0], {
+  t.same(cluster.partitions.values().map(({ measures: { compactionStatus } }) => compactionStatus).toArray()[0], {
     dirtyShare: 0,
     tombstones: 0,
     awaitsMember: false
@@ -55,7 +55,7 @@ t.test('the leader waits for the dirty ratio, and for no longer than the maximum
   await cluster.put('a=3')
   await cluster.run(10_000)
   t.same(recordsOf(cluster.at(1)), ['a=2', 'b=1', 'c=1', 'a=3'])
-  t.ok(cluster.partitions.get(cluster.at(1).member)!.compactionStatus!.dirtyShare > 0.2)
+  t.ok(cluster.partitions.get(cluster.at(1).member)!.measures.compactionStatus!.dirtyShare > 0.2)
   await cluster.hold(['b=1', 'c=1', 'a=3'])
   await cluster.end()
 })
@@ -81,7 +81,10 @@ t.test('a follower whose active segment contains the end of a round closes it', 
   await cluster.put('b=1')
   await cluster.hold(['a=2', 'b=1'])
   const [follower] = cluster.followers
-  t.ok(cluster.partitions.get(follower!.member)!.compactionStatus!.dirtyShare <= 0.5, 'only its tail counts as dirty')
+  t.ok(
+    cluster.partitions.get(follower!.member)!.measures.compactionStatus!.dirtyShare <= 0.5,
+    'only its tail counts as dirty'
+  )
   await cluster.end()
 })
 
@@ -264,7 +267,7 @@ t.test('a replica shows that its retention is paused for as long as no controlle
   const options = { initial: [1], awaitsSettings: true, settings: {}, config: { retentionMs: 1000 } }
   const cluster = new CompactedCluster(options)
   const node = cluster.at(1)
-  const isPaused = (): boolean => cluster.partitions.get(node.member)!.isRetentionPaused
+  const isPaused = (): boolean => cluster.partitions.get(node.member)!.measures.isRetentionPaused
   node.reachesController = false
   await cluster.put('a=1', 'a=2')
   t.notOk(isPaused(), 'nothing is due yet')
@@ -293,7 +296,7 @@ t.test('delayed messages from before a policy change hold compaction, and are de
   await cluster.lead(added)
   await cluster.run(5000)
   t.same(recordsOf(added), ['a=3'])
-  t.equal(cluster.partitions.get(added.member)!.pendingSize.messages, 0)
+  t.equal(cluster.partitions.get(added.member)!.measures.pendingSize.messages, 0)
   await cluster.end()
 })
 

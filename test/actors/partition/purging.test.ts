@@ -86,7 +86,7 @@ t.test('an absent member holds tombstones and markers, but not compaction', asyn
   await cluster.hold(['a=1', 'k=', 'b=1'])
   await cluster.run(4 * deleteRetentionMs)
   t.same([recordsOf(leader), markersOf(leader)], [['a=1', 'k=', 'b=1'], 2])
-  t.match(cluster.partitions.get(leader.member)!.compactionStatus, { tombstones: 1, awaitsMember: true })
+  t.match(cluster.partitions.get(leader.member)!.measures.compactionStatus, { tombstones: 1, awaitsMember: true })
   away.start()
   await cluster.hold(table, [...cluster.nodes.values()])
   await cluster.end()

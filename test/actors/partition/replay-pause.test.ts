@@ -39,7 +39,7 @@ async function fill (t: Test, smallCount: 1 | 2, seals = false) {
     await cluster.until(() => followers.some(isServing), 'a leader serves', 10 * offersMax * checkMs)
     jobs.leader = followers.find(isServing)!
   }
-  const isServing = ({ member }: Replying): boolean => cluster.partitions.get(member)!.jobCounts !== undefined
+  const isServing = ({ member }: Replying): boolean => cluster.partitions.get(member)!.measures.jobCounts !== undefined
   return { jobs, cluster, ids, small: followers[0]!, large: followers[1]!, storeOf, limit, loseLeader }
 }
 

@@ -97,7 +97,7 @@ class StoringPartition extends Partition {
   override checkInvariants (): void {
     if (this.#depth > 0 || this.#violations.length > 0) return
     // A check visits every job or pending message, so a large partition is checked only after some of its messages.
-    if (++this.#unchecked < Math.max((this.jobCounts?.ready ?? 0) / 100, this.#log.bytes >> 17)) return
+    if (++this.#unchecked < Math.max((this.measures.jobCounts?.ready ?? 0) / 100, this.#log.bytes >> 17)) return
     this.#unchecked = 0
     try {
       super.checkInvariants()

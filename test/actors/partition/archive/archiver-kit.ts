@@ -118,7 +118,7 @@ export async function openSite (t: Test, options: PartitionClusterOptions = {}) 
     store,
     hooks,
     extentsOf,
-    statusOf: (node: Replying) => cluster.partitions.get(node.member)!.archiveStatus!,
+    statusOf: (node: Replying) => cluster.partitions.get(node.member)!.measures.archiveStatus!,
     configure: (settings: Partial<PartitionConfig>, nodes = cluster.live) => {
       Object.assign(topic, settings)
       for (const node of nodes) node.tell({ kind: 'partition-configured', config: {} })

@@ -26,7 +26,7 @@ t.test('a new leader indexes its jobs in steps, and refuses requests until it kn
   leader.start()
   const first = { kind: 'find-job', id: 0, tube: 'default', state: 'ready', limit: 1, withBody: false }
   const responses: Array<() => any> = []
-  while (cluster.partitions.get(leader.member)!.jobCounts === undefined || !leader.isUp) {
+  while (cluster.partitions.get(leader.member)!.measures.jobCounts === undefined || !leader.isUp) {
     if (leader.isUp) responses.push(jobs.send(first))
     await cluster.run(0.5)
   }
@@ -43,14 +43,14 @@ t.test('a restarted leader shows progress while it loads its snapshot, and while
   jobs.send({ kind: 'put-jobs', jobs: Array(16_384).fill(jobOf('')) })
   await jobs.put('last')
   const partition = () => cluster.partitions.get(leader.member)!
-  const end = partition().jobsEnd
+  const end = partition().measures.jobsEnd
   await leader.stop()
   leader.start()
   const loading = new Set<number>()
-  while (partition().jobCounts === undefined || !leader.isUp) {
-    if (leader.isUp && partition().jobsEnd < end) loading.add(partition().jobsLoadProgress)
+  while (partition().measures.jobCounts === undefined || !leader.isUp) {
+    if (leader.isUp && partition().measures.jobsEnd < end) loading.add(partition().measures.jobsLoadProgress)
     await cluster.run(0.25)
   }
   t.ok(loading.size > 1, 'the snapshot')
-  t.ok(partition().jobsLoadProgress >= partition().jobsEnd + 16_384, 'the indexes')
+  t.ok(partition().measures.jobsLoadProgress >= partition().measures.jobsEnd + 16_384, 'the indexes')
 })

@@ -221,7 +221,7 @@ t.test('every limit that is in use names the tubes that use it', async t => {
   await jobs.claim({ tubes: ['shop-mail'] })
   await jobs.call({ kind: 'pause-tube', tube: 'shop-mail', pauseMs: 1, isEndless: true })
   const named: Record<string, string> = {}
-  jobs.cluster.partitions.get(jobs.leader.member)!.measureLimits((limit, used, _, holders) => {
+  jobs.cluster.partitions.get(jobs.leader.member)!.measures.measureLimits((limit, used, _, holders) => {
     if (used > 0) {
       named[limit] = [...new Set(Array.from(holders!()).filter(([, n]) => n > 0).map(([name]) => name))].join()
     }

@@ -72,7 +72,7 @@ export function waitRequest (token: number, add: readonly number[], more: object
 }
 
 /** The counts of the leader, as its metrics show them. */
-export const countsOf = (jobs: Jobs): any => jobs.cluster.partitions.get(jobs.leader.member)!.jobCounts
+export const countsOf = (jobs: Jobs): any => jobs.cluster.partitions.get(jobs.leader.member)!.measures.jobCounts
 
 /** Damages the stored result `precious`. */
 export function flipResult ({ disk }: Pick<Jobs['leader'], 'disk'>): void {

@@ -54,7 +54,7 @@ t.test('the conditions of a batch act in order, also across turns, and leave no 
     await statesOf(cluster, leader, offsets),
     ['replaced', 'cancelled', 'unknown', 'delivered', 'unknown', 'unknown', 'unknown']
   )
-  t.match(cluster.partitions.get(leader.member)!.pendingSize, { messages: 0 })
+  t.match(cluster.partitions.get(leader.member)!.measures.pendingSize, { messages: 0 })
   await done(cluster)
 })
 
@@ -150,7 +150,7 @@ for (const isCommit of [true, false]) {
     t.equal(await cluster.errorOf(leader, cluster.mark(leader, 1, { isCommit })), ErrorCode.NONE)
     await cluster.run(100)
     t.same(values(leader).slice(1).sort(), isCommit ? ['held', 'new'] : ['old', 'timeout'])
-    t.match(cluster.partitions.get(leader.member)!.pendingSize, { messages: 0 })
+    t.match(cluster.partitions.get(leader.member)!.measures.pendingSize, { messages: 0 })
     await done(cluster)
   })
 }
@@ -178,11 +178,11 @@ t.test('a cancel waits for the earlier put of an open transaction', async t => {
   await cluster.begin(leader, 1, { records: [record('timeout', { ms: 0, id: 'a' })] })
   await put(cluster, leader, record('paid', { cancel: 'a' }))
   await cluster.run(100)
-  t.match(cluster.partitions.get(leader.member)!.pendingSize, { conditions: 1 })
+  t.match(cluster.partitions.get(leader.member)!.measures.pendingSize, { conditions: 1 })
   await cluster.errorOf(leader, cluster.mark(leader, 1))
   await cluster.run(100)
   t.same(values(leader), ['paid'])
-  t.match(cluster.partitions.get(leader.member)!.pendingSize, { messages: 0 })
+  t.match(cluster.partitions.get(leader.member)!.measures.pendingSize, { messages: 0 })
   await done(cluster)
 })
 

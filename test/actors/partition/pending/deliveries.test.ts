@@ -185,11 +185,17 @@ t.test('a search for overdue messages looks at 64 slots in a call, or at a thirt
 
 t.test('only a leader that has replayed its log reports its messages', async t => {
   const site = reading('a')
-  t.same([[10, 30].map(dateMs => site.pending.measureOverdueMs(dateMs)), site.pending.size.messages], [[0, 20], 1])
+  t.same(
+    [[10, 30].map(dateMs => site.pending.measureOverdueMs(dateMs)), site.pending.size.messages],
+    [[0, 20], 1]
+  )
   t.same([site.pending.scheduleCount, site.pending.isIdle], [0, false])
   site.handOver(2 as Term)
   site.endHandOver()
-  t.same([site.pending.measureOverdueMs(40), site.pending.size.messages, site.pending.scheduleCount], [0, 0, undefined])
+  t.same(
+    [site.pending.measureOverdueMs(40), site.pending.size.messages, site.pending.scheduleCount],
+    [0, 0, undefined]
+  )
 })
 
 /** Returns a leader that has begun to copy these messages, each of which has an old file of its own. */

@@ -110,7 +110,7 @@ for (const [title, event] of Object.entries(events)) {
     t.same(values(site.leader), ['past'])
     t.same(
       [0, 1000].map(ms =>
-        cluster.partitions.get(site.leader.member)!.measureOverdueMs(dueMs + cluster.aheadMs - 2000 + ms)
+        cluster.partitions.get(site.leader.member)!.measures.measureOverdueMs(dueMs + cluster.aheadMs - 2000 + ms)
       ),
       [0, 0]
     )

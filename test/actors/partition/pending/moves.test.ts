@@ -154,7 +154,7 @@ t.test('delivered messages are no backlog, although their outcomes count towards
   const partition = cluster.partitions.get(leader.member)!
   await put(cluster, leader, ...Array.from({ length: 1000 }, () => later('', 500)))
   t.same([partition.size, partition.hasBacklog], [2, true])
-  await cluster.until(() => partition.pendingSize.messages === 0, 'the deliveries')
+  await cluster.until(() => partition.measures.pendingSize.messages === 0, 'the deliveries')
   t.same([partition.size, partition.hasBacklog], [2, false])
   await done(cluster)
 })

@@ -74,7 +74,7 @@ t.test('a list has the conditions of each message, and counts what has become of
   t.hasStrict(halves, { prepared: 1, inDoubt: 0, messages: [{ ownId: 'shop/b', state: PendingStatus.prepared }] })
   const bytes = [...messages, ...halves.messages].reduce((sum, one) => sum + one.bytes + bodyHeadBytes, 0)
   t.same(
-    [totals.pendingBytes, partition.pendingSize],
+    [totals.pendingBytes, partition.measures.pendingSize],
     [bytes, { messages: 5, inDoubt: 0, held: 1, conditions: 0, bytes, keptBytes: 0 }]
   )
   t.same(
@@ -124,7 +124,7 @@ t.test('a query returns contents up to 1 MiB, and says why one is missing', asyn
 t.test('the contents of a reply may fill 1 MiB exactly, and only its first message may exceed that', async t => {
   const { cluster, leader, call, callAll, partition } = await open({ topic: { batchBytesMax: 2 << 20 } })
   await put(cluster, leader, later('x'.repeat(500_000), 9000))
-  const overhead = partition.pendingSize.bytes - 500_000
+  const overhead = partition.measures.pendingSize.bytes - 500_000
   const offsets = []
   for (const bytes of [2 ** 19, 2 ** 19 + 1, 2 ** 20 + 100]) {
     offsets.push((await call(append(later('x'.repeat(bytes - overhead), 9000)))).baseOffset)
@@ -265,7 +265,10 @@ t.test('messages that wait compressed are read singly, and delivered in any orde
   const batch = frameBatch(input, compress(Codec.gzip, encodeRecords(records)))
   const { baseOffset } = await call({ kind: 'append', acks: -1, records: batch })
   const { messages: [{ content }] } = await call(command('query', [baseOffset + 7], { withContent: true }))
-  t.same([recordsIn(content)[0]!.value, partition.pendingSize.bytes < texts.join().length / 2], [texts[7], true])
+  t.same(
+    [recordsIn(content)[0]!.value, partition.measures.pendingSize.bytes < texts.join().length / 2],
+    [texts[7], true]
+  )
   await cluster.run(1100)
   t.same(values(leader), texts.toReversed())
   await done(cluster)

@@ -62,8 +62,11 @@ t.test('a schedule is shown, triggered, paused, resumed and deleted', async t =>
   const call = async (request: object): Promise<any> => await cluster.call(leader, request)
   const partition = cluster.partitions.get(leader.member)!
   const [{ nextTicks }] = (await call(set('beat', {}, { every: '10s' }))).schedules
-  t.hasStrict(partition.scheduleStatus, { count: 1, suspended: 0, nextTickMs: nextTicks[0].atMs })
-  t.match([...partition.scheduleStatus!.ownerWarnings('orders')], { length: 1, 0: /beat of topic orders has no owner/ })
+  t.hasStrict(partition.measures.scheduleStatus, { count: 1, suspended: 0, nextTickMs: nextTicks[0].atMs })
+  t.match([...partition.measures.scheduleStatus!.ownerWarnings('orders')], {
+    length: 1,
+    0: /beat of topic orders has no owner/
+  })
   const shown = await call(control('show', 'beat'))
   t.same(
     [String(Buffer.from(shown.template.value)), shown.schedules[0].lastTick.atMs, shown.schedules[0].lastRun],
@@ -74,7 +77,7 @@ t.test('a schedule is shown, triggered, paused, resumed and deleted', async t =>
   await call(control('pause', 'beat'))
   await cluster.run(25_000)
   t.same(
-    [values(leader).length, partition.scheduleStatus!.nextTickMs, partition.pendingSize.messages],
+    [values(leader).length, partition.measures.scheduleStatus!.nextTickMs, partition.measures.pendingSize.messages],
     [1, Infinity, 0]
   )
   const [resumed] = (await call(control('resume', 'beat'))).schedules
@@ -83,7 +86,7 @@ t.test('a schedule is shown, triggered, paused, resumed and deleted', async t =>
   await cluster.run(5)
   t.equal(values(leader).length, 2, 'it runs on time')
   t.same(
-    [namesOf(await call(remove('beat'))), namesOf(await call(remove('beat'))), partition.scheduleStatus],
+    [namesOf(await call(remove('beat'))), namesOf(await call(remove('beat'))), partition.measures.scheduleStatus],
     ['beat/', '', undefined]
   )
   await done(cluster)
@@ -138,7 +141,7 @@ t.test('a name may be used in several tubes, and is then ambiguous without its t
   t.match(await jobs.call(remove('b')), { errorCode: INVALID_REQUEST, errorMessage: /x.*y/ })
   t.same([namesOf(await jobs.call(remove('b', 'y'))), namesOf(await jobs.call(remove('b')))], ['b/y', 'b/x'])
   t.match(
-    [...jobs.cluster.partitions.get(jobs.leader.member)!.scheduleStatus!.ownerWarnings('')],
+    [...jobs.cluster.partitions.get(jobs.leader.member)!.measures.scheduleStatus!.ownerWarnings('')],
     [/a of tube x/, /c of tube x/]
   )
   await jobs.done()
@@ -227,7 +230,7 @@ t.test('an attempt that arrives after its retry is refused, and a receipt lasts 
   await cluster.run(130_000)
   t.equal((await attempt(set('a'), 6)).isRepeated, true)
   await cluster.run(60_000)
-  t.equal(cluster.partitions.get(leader.member)!.scheduleStatus, undefined)
+  t.equal(cluster.partitions.get(leader.member)!.measures.scheduleStatus, undefined)
   await done(cluster)
 })
 
