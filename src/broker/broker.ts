@@ -10,13 +10,12 @@ import { closeRuntime } from './main/close-runtime.ts'
 import { awaitPartitions } from './main/await-partitions.ts'
 import { createLinkWindows } from '../replication/replica/catch-up/link-window.ts'
 import { shownSettings } from '../config/shown-settings.ts'
-import type { NodeFlags } from '../base/node-flags.ts'
 import { brokerConfig, type BrokerConfig } from '../config/config.ts'
 import { listenersOf } from '../config/listeners.ts'
 import { registryAccessOf } from '../config/registry-settings.ts'
 import { formatAddress } from '../base/address.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
-import { loggerOptions, openLog, type Logger, type LoggerOptions } from '../base/logging/logger.ts'
+import { loggerOptions, openLog, type Logger, type LoggerOptions, type LogOutput } from '../base/logging/logger.ts'
 import { createSharedLevel } from '../base/logging/shared-level.ts'
 import { createMetrics, ThreadCounters, countersByThread, metrics } from '../runtime/metrics/metrics.ts'
 import { realTimers } from '../base/host/real-timers.ts'
@@ -39,6 +38,7 @@ import type { DataDirectory } from '../storage/disk/data-directory.ts'
 import { Descriptors } from '../storage/disk/descriptors.ts'
 import { advertisedAddresses, HeldPorts, type ReservedListener, reserveListeners } from './main/listener-ports.ts'
 import { ConsoleProcess } from '../net/http/console/console-process.ts'
+import type { LocalSocket } from '../security/delegation.ts'
 import { newLocalSocket } from '../net/local-socket.ts'
 import { Resolver } from '../net/peers/resolver.ts'
 import { systemLookUp } from '../net/peers/system-lookup.ts'
@@ -47,12 +47,14 @@ import { batchedSendsProblem } from './reactor/batched-sends.ts'
 import { createShares } from '../base/fair-share.ts'
 import { watchBounds } from './main/memory-bounds.ts'
 import { createMemoryBoard, shareHostMemory, watchMemory } from './main/memory-watchdog.ts'
+import type { MemoryBoard } from '../runtime/memory-board.ts'
 import { meshSizesFor } from '../runtime/rings/ring-mesh.ts'
 import { createLoadBoard } from '../runtime/threads/load-board.ts'
 import { avoidedInterfaces } from '../base/private-interfaces.ts'
 import { chooseInterfaces, logInterfaces } from './main/check-interfaces.ts'
 import { directIoProblem } from './main/direct-io-problem.ts'
 import { type BindHost, findBindHosts } from './main/bind-hosts.ts'
+import { MainServices } from './main/main-services.ts'
 import { placeActors } from './main/place-actors.ts'
 import type { ReactorInit, ReactorSpec } from './actor-specs.ts'
 import {
@@ -66,11 +68,9 @@ import {
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
 import { exposureWarning } from './log-lines/exposure.ts'
 import { logRuntimeEvents } from './watchdogs/runtime-events.ts'
-import type { ArchiveThread } from './archive/archive-thread.ts'
 import { SavedFiles } from '../storage/disk/saved-files.ts'
 import type { RecordSecured } from './main/open-directory.ts'
 import type { MainRequest } from './main-request.ts'
-import type { SharedScans } from '../storage/maintenance/shared-scans.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
 import { createConnectionCounts } from '../runtime/threads/connection-counts.ts'
 import { createSharedPermits } from '../runtime/threads/shared-permits.ts'
@@ -162,18 +162,7 @@ export interface Broker {
 /** Starts a broker in this process: see `index.ts`. */
 export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHooks = {}): Promise<Broker> {
   const { port: portOption, clock: clockOption, lowerSecurity, ...settings } = options
-  const wanted = brokerConfig({
-    // An in-memory broker runs inside a test or another program, and must not clutter its output.
-    ...settings.dataDir === 'memory' ? { loggingLevel: 'warn' } : {},
-    jobsPort: 0,
-    ...settings,
-    // The web console runs in a child process, so it is off unless the embedding program asks for it.
-    httpConsole: settings.httpConsole ?? 'off',
-    // The faster I/O modes use experimental Node APIs, so an embedding program must opt in to that risk.
-    io: settings.io ?? 'portable',
-    monitorIntervalMs: settings.monitorIntervalMs ?? 0,
-    ...portOption === undefined ? {} : { bindPort: portOption }
-  })
+  const wanted = wantedConfig(settings, portOption)
   const refusal = permissionProblem(wanted.dataDir)
   if (refusal !== undefined) throw new Error(refusal)
   const isGiven = (name: keyof typeof wanted): boolean => hooks.sources?.has(name) ?? settings[name] !== undefined
@@ -189,38 +178,12 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const inMemory = config.dataDir === 'memory'
   const [words, clockWords] = [createMetrics(1 + threads), createClockWords()]
   const mainMetrics = new ThreadCounters(words, 0)
-  const logEvent = logRuntimeEvents(log.logger, mainMetrics)
   const showThreads = (count: number): void => {
     memoryBoard.publish('threads', count)
     mainMetrics.set(metrics.startedThreads, count)
   }
-  const onEvent: OnRuntimeEvent = event => {
-    logEvent(event)
-    if (event.kind === 'thread-exited' || event.kind === 'thread-not-started') memoryBoard.clear(event.thread)
-    if (event.kind === 'thread-started') showThreads(event.thread + 1)
-    if (
-      event.kind === 'thread-silent' && new ThreadCounters(words, 1 + event.thread).at(metrics.diskBlockedThreads) > 0
-    ) {
-      log.logger.error({ thread: event.thread, path: config.dataDir }, 'the disk is stalled: it blocks a thread')
-    }
-    if (event.kind === 'close-progressed') hooks.onStopProgress?.()
-    if (event.kind !== 'thread-stuck') return
-    log.flush()
-    hooks.onStuck?.()
-  }
-  const { isLow, max } = Descriptors.ofProcess()
-  if (isLow && !inMemory) {
-    log.logger.warn(
-      { max },
-      `the broker may open only ${max} files and connections, and each partition needs one; ` +
-        'raise the limit (ulimit -n, LimitNOFILE)'
-    )
-  }
-  if (sizing.warning !== undefined && !inMemory) {
-    log.logger.warn({}, sizing.warning)
-    // Write the warning now, because the process may run out of memory as soon as the threads start.
-    log.flush()
-  }
+  const onEvent = followThreads({ config, log, words, memoryBoard, showThreads, hooks })
+  if (!inMemory) warnOfShortages(sizing, log)
   const stopped = new AbortController()
   const mayMissJobs = hooks.mayMissJobs === true
   // Seconds may pass between choosing a free port and listening on it, so the port is held meanwhile.
@@ -259,15 +222,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     })
   )
   const consoleSocket = listenersOf(config).some(({ http }) => http !== 'monitoring') ? newLocalSocket() : undefined
-  const consoleProcess = consoleSocket &&
-    new ConsoleProcess({
-      socket: consoleSocket,
-      entry: entryUrl('console/main'),
-      logger: log.logger,
-      memoryBytes,
-      canSpare: bytes => config.memoryReserveBytes === 0 || memoryBoard.leftBytes >= bytes + memoryBoard.bytes('brink'),
-      registry: registryAccessOf(config)
-    })
+  const consoleProcess = consoleSocket && openConsole(consoleSocket, sizing, memoryBoard, log.logger)
   // The threads need the socket's address, which may be known only once it listens.
   const consoleListens = consoleProcess?.listen()
   const init = Promise.all([place, consoleListens]).then(async ([found]) => ({
@@ -283,23 +238,15 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     securityFiles: (await securityFiles).current
   }))
   const removal = Promise.withResolvers<string>()
-  let scans: SharedScans | undefined
-  let archive: ArchiveThread | undefined
-  const onRequest = async (request: MainRequest, flags: NodeFlags): Promise<unknown> => {
-    if (request.kind === 'look-up') return await resolver.serve(request.host, request.known)
-    if (request.kind === 'mark-journal-use') return await (await place).directory!.markJournalUse()
-    if (request.kind === 'borrow-space') return await (await place).directory!.reserve.lend(request.loan)
-    if (request.kind === 'report-removal') {
-      return request.isServing ? removal.resolve(request.reason) : hooks.onStartNews?.(request.reason)
-    }
-    if (request.kind === 'call-archive') {
-      const [{ ArchiveThread }, known] = await Promise.all([import('./archive/archive-thread.ts'), init])
-      if (archive === undefined) stopped.signal.throwIfAborted()
-      return await (archive ??= new ArchiveThread(known, flags)).run(request.call)
-    }
-    const { SharedScans } = await import('../storage/maintenance/shared-scans.ts')
-    return await (scans ??= new SharedScans(config.dataDir, threads, flags)).run(request)
-  }
+  const services = new MainServices({
+    config,
+    threads,
+    resolver,
+    init,
+    directory: async () => (await place).directory!,
+    signal: stopped.signal,
+    onRemoval: ({ isServing, reason }) => isServing ? removal.resolve(reason) : hooks.onStartNews?.(reason)
+  })
   showThreads(1)
   const endMemory = hooks.ownsProcess === true
     ? watchMemory(memoryBoard, { allCounters: countersByThread(words), logger: log.logger, readBounds, consoleProcess })
@@ -323,7 +270,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
           limits: mailboxLimits(threads),
           onEvent,
           flags,
-          onRequest: async (request: MainRequest) => await onRequest(request, flags)
+          onRequest: async (request: MainRequest) => await services.serve(request, flags)
         }),
         hooks.ownsProcess === true,
         log.logger
@@ -385,25 +332,19 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
             ? await runtime.close()
             : await closeRuntime(runtime, countersByThread(words), hooks.onStopProgress)
           endMemory()
-          await scans?.close()
-          await archive?.close()
-          if (archive?.isEnding) log.logger.warn({}, "the archive's store does not respond; stopping without it")
+          await services.close()
+          if (services.isArchiveEnding) log.logger.warn({}, "the archive's store does not respond; stopping without it")
           await consoleProcess?.close()
           await recording
           await savedFiles.close()
           await directory?.close(clean)
-          const tookMs = Math.round(systemClock.monotonicMs() - stopMs)
-          if (clean) log.logger.info({ tookMs }, 'RingMQ has stopped cleanly')
-          else {
-            hooks.onUncleanStop?.()
-            log.logger.error(
-              { tookMs },
-              'RingMQ has stopped, but not all logs could be closed: the next start checks them'
-            )
-          }
+          if (!clean) hooks.onUncleanStop?.()
+          logStop(log.logger, clean, stopMs)
           await log.close()
           // Node.js cannot exit while a file operation hangs.
-          if (archive?.isEnding) realTimers.setTimeout(() => archive?.isEnding && hooks.onStuck?.(), stuckMs).unref()
+          if (services.isArchiveEnding) {
+            realTimers.setTimeout(() => services.isArchiveEnding && hooks.onStuck?.(), stuckMs).unref()
+          }
         })()
         return closing
       },
@@ -430,8 +371,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   } catch (error) {
     stopped.abort(error)
     endMemory()
-    await scans?.close()
-    await archive?.close()
+    await services.close()
     await consoleListens
     await consoleProcess?.close()
     // Without a log file, the caller prints the error on the same terminal, so it is not logged twice.
@@ -446,6 +386,89 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   } finally {
     heldPorts.release()
   }
+}
+
+/** Returns the settings with the defaults of a broker that runs inside another program. */
+function wantedConfig (
+  settings: Omit<BrokerOptions, 'port' | 'clock' | 'lowerSecurity'>,
+  port: number | undefined
+): BrokerConfig {
+  return brokerConfig({
+    // An in-memory broker runs inside a test or another program, and must not clutter its output.
+    ...settings.dataDir === 'memory' ? { loggingLevel: 'warn' } : {},
+    jobsPort: 0,
+    ...settings,
+    // The web console runs in a child process, so it is off unless the embedding program asks for it.
+    httpConsole: settings.httpConsole ?? 'off',
+    // The faster I/O modes use experimental Node APIs, so an embedding program must opt in to that risk.
+    io: settings.io ?? 'portable',
+    monitorIntervalMs: settings.monitorIntervalMs ?? 0,
+    ...port === undefined ? {} : { bindPort: port }
+  })
+}
+
+/** Returns the handler of the threads' events, which logs them and tells the memory board and the hooks. */
+function followThreads ({ config, log, words, memoryBoard, showThreads, hooks }: {
+  config: BrokerConfig
+  log: LogOutput
+  words: SharedArrayBuffer
+  memoryBoard: MemoryBoard
+  showThreads: (count: number) => void
+  hooks: BrokerHooks
+}): OnRuntimeEvent {
+  const logEvent = logRuntimeEvents(log.logger, new ThreadCounters(words, 0))
+  return event => {
+    logEvent(event)
+    if (event.kind === 'thread-exited' || event.kind === 'thread-not-started') memoryBoard.clear(event.thread)
+    if (event.kind === 'thread-started') showThreads(event.thread + 1)
+    if (
+      event.kind === 'thread-silent' && new ThreadCounters(words, 1 + event.thread).at(metrics.diskBlockedThreads) > 0
+    ) {
+      log.logger.error({ thread: event.thread, path: config.dataDir }, 'the disk is stalled: it blocks a thread')
+    }
+    if (event.kind === 'close-progressed') hooks.onStopProgress?.()
+    if (event.kind !== 'thread-stuck') return
+    log.flush()
+    hooks.onStuck?.()
+  }
+}
+
+function warnOfShortages (sizing: Sizing, log: LogOutput): void {
+  const { isLow, max } = Descriptors.ofProcess()
+  if (isLow) {
+    log.logger.warn(
+      { max },
+      `the broker may open only ${max} files and connections, and each partition needs one; ` +
+        'raise the limit (ulimit -n, LimitNOFILE)'
+    )
+  }
+  if (sizing.warning !== undefined) {
+    log.logger.warn({}, sizing.warning)
+    // Write the warning now, because the process may run out of memory as soon as the threads start.
+    log.flush()
+  }
+}
+
+function openConsole (
+  socket: LocalSocket,
+  { config, memoryBytes }: Sizing,
+  memoryBoard: MemoryBoard,
+  logger: Logger
+): ConsoleProcess {
+  return new ConsoleProcess({
+    socket,
+    entry: entryUrl('console/main'),
+    logger,
+    memoryBytes,
+    canSpare: bytes => config.memoryReserveBytes === 0 || memoryBoard.leftBytes >= bytes + memoryBoard.bytes('brink'),
+    registry: registryAccessOf(config)
+  })
+}
+
+function logStop (logger: Logger, isClean: boolean, stopMs: number): void {
+  const tookMs = Math.round(systemClock.monotonicMs() - stopMs)
+  if (isClean) logger.info({ tookMs }, 'RingMQ has stopped cleanly')
+  else logger.error({ tookMs }, 'RingMQ has stopped, but not all logs could be closed: the next start checks them')
 }
 
 /** Returns a logger that also hands the text of its info lines to `onInfo`. */
