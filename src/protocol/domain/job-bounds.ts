@@ -22,8 +22,6 @@ export const jobBounds = {
   /** The maximum depth of a flow (a tree of dependent jobs), counted in jobs from the root to a leaf. */
   flowDepthMax: 100,
   ratePeriodMsMax: 24 * 3_600_000,
-  /** The longest rate limit period in a cluster whose feature level is too low to store a limit's usage. */
-  unrecordedPeriodMsMax: 60_000,
   /** The highest concurrency, rate or burst in a tube's limits. */
   limitMax: 2 ** 31 - 1,
   /** The highest attempt limit. The broker counts a job's attempts in 16 bits, so it could never reach more. */
