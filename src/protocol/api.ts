@@ -1,7 +1,6 @@
 /** Defines an API: its key, its versions, the layout of its messages, and a codec for each version. */
 import { assert } from '../base/assert.ts'
 import { compileReader, compileWriter, type Read, type Write } from './compile.ts'
-import type { Need } from './domain/versions.ts'
 import type { Fields, ReadOf, WriteOf } from './schema.ts'
 
 /** Reads and writes one version of an API's messages, without frame and header. */
@@ -28,8 +27,6 @@ export interface Definition<Name extends string, Request extends Fields, Respons
   readonly flexibleSince: number
   /** Keeps the response header the same in all versions. Clients read ApiVersions before any version is agreed. */
   readonly plainResponseHeader?: boolean
-  /** What every request of this API needs; see needs.ts. */
-  readonly needs?: Need
   readonly request: Request
   readonly response: Response
 }
@@ -41,7 +38,6 @@ export class Api<Name extends string, Request extends Fields, Response extends F
   readonly advertisedFrom: number
   readonly flexibleSince: number
   readonly plainResponseHeader: boolean
-  readonly needs: Need | undefined
   readonly request: Request
   readonly response: Response
   readonly #codecs: Array<Codec<Request, Response> | undefined> = []
@@ -53,7 +49,6 @@ export class Api<Name extends string, Request extends Fields, Response extends F
     this.advertisedFrom = definition.advertisedFrom ?? definition.versions[0]
     this.flexibleSince = definition.flexibleSince
     this.plainResponseHeader = definition.plainResponseHeader ?? false
-    this.needs = definition.needs
     this.request = definition.request
     this.response = definition.response
     assert(this.advertisedFrom <= this.versions[0] && this.versions[0] <= this.versions[1], 'versions ascend')

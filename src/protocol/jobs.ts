@@ -1,5 +1,4 @@
 /** The fields and codes that the job APIs share. */
-import type { Need } from './domain/versions.ts'
 import { bool, byteString, int16, int32, int64, oneOf, string, struct } from './schema.ts'
 
 /** The most jobs or ids in one list of a request. */
@@ -13,17 +12,6 @@ export const tubeHolds = [undefined, 'pause', 'concurrency', 'rate', 'keyConcurr
 
 /** In a request, an unknown code is read as null, for which the broker responds with INVALID_REQUEST. */
 export const orNull = { other: null }
-
-export const jobNeeds = {
-  results: { feature: 'schedules', subject: 'results, progress, keys, flows and limits of jobs need' },
-  control: {
-    feature: 'jobControl',
-    subject: 'cancelling, debounce, search, expiry of failed jobs, pauses without end, rate periods above a ' +
-      'minute, scheduled flows and the control of schedules need'
-  },
-  keyRate: { feature: 'keyLimits', subject: 'keyRate needs' },
-  holdKey: { feature: 'keyLimits', subject: 'holdKey needs' }
-} as const satisfies Record<string, Need>
 
 /** Lets the broker recognize a retried call and apply the call only once. */
 export const retryToken = struct({
@@ -98,7 +86,7 @@ export const tubeLimits = {
 /** The rate of each fairness key of a tube. */
 export const keyRateLimits = {
   /** The reservations of one key in `keyPerMs`, or 0 for no limit. -1 changes none of these three, or reports none. */
-  keyRate: int32().or(-1).tagged(3).needs(jobNeeds.keyRate, rate => rate > 0),
+  keyRate: int32().or(-1).tagged(3),
   keyPerMs: int32().tagged(4),
   /** How many jobs of an idle key may be reserved at once. 0 equals 1. */
   keyBurst: int32().tagged(5)

@@ -1,5 +1,5 @@
 /** The fields that the APIs for schedules share. Times are in milliseconds since 1970. */
-import { childFailurePolicies, jobNeeds, orNull } from './jobs.ts'
+import { childFailurePolicies, orNull } from './jobs.ts'
 import { array, bool, byteString, int16, int32, int64, oneOf, string, struct } from './schema.ts'
 
 /** The request goes to the leader of this partition or, if `topic` is empty, to the leader of the job queue. */
@@ -33,9 +33,9 @@ export const scheduleTemplate = (flowsVersion: number) => ({
   ttrMs: int64().or(0),
   jobKey: string().or(''),
   keepMs: int64().or(0),
-  keepFailedMs: int64().since(flowsVersion).or(0).needs(jobNeeds.control),
+  keepFailedMs: int64().since(flowsVersion).or(0),
   /** What happens if a child job is buried. It is set only if the job is the root of a flow. */
-  onChildFailure: oneOf(childFailurePolicies, orNull).since(flowsVersion).or(undefined).needs(jobNeeds.control),
+  onChildFailure: oneOf(childFailurePolicies, orNull).since(flowsVersion).or(undefined),
   /** The flow's other jobs, children first. `parent` is an index into this list, or its length for the root. */
   descendants: array({
     tube: string(),

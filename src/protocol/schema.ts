@@ -13,7 +13,6 @@
  * A field that a version lacks is read as its default and skipped when written, so callers never check the version to
  * access a field.
  */
-import type { Need } from './domain/versions.ts'
 
 /** The UUID that means "none". */
 export const zeroUuid = '0'.repeat(32)
@@ -57,8 +56,6 @@ interface Properties {
   readonly nullableLast: number
   readonly tag: number | undefined
   readonly fallback: unknown
-  readonly need?: Need | undefined
-  readonly needsWhen?: ((value: any) => boolean) | undefined
 }
 
 /**
@@ -79,8 +76,6 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
   readonly tag: number | undefined
   /** The default, which is used when the field is absent. */
   readonly fallback: unknown
-  readonly need: Need | undefined
-  readonly needsWhen: ((value: any) => boolean) | undefined
 
   constructor (properties: Properties) {
     this.type = properties.type
@@ -90,8 +85,6 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
     this.nullableLast = properties.nullableLast
     this.tag = properties.tag
     this.fallback = properties.fallback
-    this.need = properties.need
-    this.needsWhen = properties.needsWhen
   }
 
   /** Sets the first version that has the field. */
@@ -119,11 +112,6 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
   /** Makes the field optional on the wire, under `tag`. It defaults to the `or` value, or else to empty, 0 or false. */
   tagged (tag: number): Field<Read, Write, true> {
     return new Field({ ...this, tag })
-  }
-
-  /** Declares what a request needs if it sets the field, or sets it to a value that passes `when`; see needs.ts. */
-  needs (need: Need, when?: (value: Write) => boolean): Field<Read, Write, Optional> {
-    return new Field({ ...this, need, needsWhen: when })
   }
 
   has (version: number): boolean {

@@ -5,7 +5,6 @@
 import { defineApi } from '../api.ts'
 import {
   childFailurePolicies,
-  jobNeeds,
   jobOutcomes,
   jobsError,
   jobStates,
@@ -18,9 +17,6 @@ import {
   tubeLimits
 } from '../jobs.ts'
 import { array, bool, byteString, int16, int32, int64, oneOf, string, struct } from '../schema.ts'
-
-const { results, control } = jobNeeds
-const flowStates: readonly string[] = ['blocked', 'failed', 'done']
 
 /**
  * Puts jobs into tubes atomically. The broker responds when they are committed.
@@ -47,19 +43,19 @@ export const jobPut = defineApi({
       ownId: string().or(''),
       body: byteString(),
       /** The fairness key, such as the job's tenant, in up to 200 bytes. Workers are shared fairly among keys. */
-      key: string().since(1).or('').needs(results),
+      key: string().since(1).or(''),
       /** How long the job is kept with its result after it has ended, at most seven days. */
-      keepMs: int64().since(1).or(0).needs(results),
+      keepMs: int64().since(1).or(0),
       /** The index of the job's parent, a later job of this request that waits for it; or -1. */
-      parent: int32().since(1).or(-1).needs(results),
+      parent: int32().since(1).or(-1),
       /** What happens if a child job is buried: by default its parent fails, and with `run` it runs anyway. */
-      onChildFailure: oneOf(childFailurePolicies, orNull).since(1).or(undefined).needs(results),
+      onChildFailure: oneOf(childFailurePolicies, orNull).since(1).or(undefined),
       /** The producer's trace context, in up to 1 KiB. */
       trace: string().tagged(0),
       /** Replaces the tube's waiting job that has the same debounce id. Up to 255 bytes. */
-      debounceId: string().since(1).tagged(1).needs(control),
+      debounceId: string().since(1).tagged(1),
       /** How long the job may stay buried before it is cancelled, or 0 for ever. */
-      keepFailedMs: int64().since(1).tagged(2).needs(control)
+      keepFailedMs: int64().since(1).tagged(2)
     }),
     retry: retryToken.tagged(0),
     /**
@@ -138,13 +134,13 @@ export const jobFinish = defineApi({
       /** The new priority, or -1 to keep the current one. */
       priority: int64().or(-1),
       /** The result of a deleted job, up to 64 KiB, or the progress of a touched one, up to 1 KiB. */
-      value: byteString().nullable().since(1).needs(results),
+      value: byteString().nullable().since(1),
       /** Whether a released job's reservation is not counted as an attempt. */
       postpone: bool().tagged(0),
       /** Why the worker releases or buries the job. The leader keeps its first 256 bytes. */
       error: string().or('').tagged(1),
       /** Whether the worker has a result that it cannot send. */
-      resultDropped: bool().since(1).tagged(2).needs(results),
+      resultDropped: bool().since(1).tagged(2),
       /** The stack trace of `error`. The leader keeps its first 4 KiB. */
       stack: string().tagged(3),
       /**
@@ -158,7 +154,7 @@ export const jobFinish = defineApi({
       /** The state that the job must have, if any. `blocked` includes `failed`. */
       from: oneOf([undefined, ...jobStates], { ...orNull, first: -1 }).tagged(7),
       /** Whether the released job holds its fairness key for as long as it is delayed. */
-      holdKey: bool().tagged(9).needs(jobNeeds.holdKey),
+      holdKey: bool().tagged(9),
       /** With `postpone`, the job's new count of postponements, or 0. */
       postponements: int32().tagged(10)
     })
@@ -187,7 +183,7 @@ export const jobFind = defineApi({
     /** The id of the job, or 0 to select by tube and state. */
     id: int64().or(0),
     tube: string().or(''),
-    state: oneOf(jobStates, orNull).or('ready').needs(results, state => flowStates.includes(state)),
+    state: oneOf(jobStates, orNull).or('ready'),
     withBody: bool().or(false),
     /** The maximum number of jobs when selecting by tube and state, at most 1,000. */
     limit: int32().or(1),
@@ -197,7 +193,7 @@ export const jobFind = defineApi({
      */
     allStates: bool().tagged(0),
     /** Selects the job of `tube` with this idempotency key. */
-    ownId: string().tagged(1).needs(control),
+    ownId: string().tagged(1),
     /** Examines up to 1,000 unfinished jobs of `tube`, and selects those whose body or last error has the text. */
     search: struct({
       text: string(),
@@ -205,7 +201,7 @@ export const jobFind = defineApi({
       inAnyState: bool(),
       /** The cursor of the previous response, or empty. */
       cursor: string()
-    }).nullable().tagged(2).needs(control)
+    }).nullable().tagged(2)
   },
   response: {
     ...jobsError,
@@ -274,7 +270,7 @@ export const jobTubes = defineApi({
     /** The maximum number of tubes in the response. */
     limit: int32().or(10_000),
     /** Whether to pause the tube until it is resumed. The tube need not exist then. */
-    isEndless: bool().tagged(0).needs(control),
+    isEndless: bool().tagged(0),
     /** Lets the broker recognize a retry of this request. It is used only when pausing. */
     retry: retryToken.tagged(1),
     /** If true, `kick` leaves delayed jobs alone even when no job is buried. */
@@ -351,7 +347,6 @@ export const jobWait = defineApi({
   name: 'jobWait',
   versions: [0, 0],
   flexibleSince: 0,
-  needs: results,
   request: {
     /** A random number up to 2^53 - 1 that identifies the wait, or 0 to read the statuses of `ids` without waiting. */
     token: int64().or(0),
@@ -378,13 +373,12 @@ export const jobLimits = defineApi({
   name: 'jobLimits',
   versions: [0, 0],
   flexibleSince: 0,
-  needs: results,
   request: {
     tube: string(),
     ...tubeLimits,
     retry: retryToken.tagged(1),
     /** If not empty, only the limits with these names change. */
-    only: array(string()).or([]).tagged(2).needs(jobNeeds.keyRate, names => names.includes('keyBurst')),
+    only: array(string()).or([]).tagged(2),
     ...keyRateLimits
   },
   response: jobsError
@@ -396,7 +390,6 @@ export const jobChildren = defineApi({
   name: 'jobChildren',
   versions: [0, 0],
   flexibleSince: 0,
-  needs: results,
   request: {
     parents: array(int64()),
     /** For paging: of the first parent's children, only those with a higher id are listed. */
@@ -425,7 +418,6 @@ export const jobCancel = defineApi({
   name: 'jobCancel',
   versions: [0, 0],
   flexibleSince: 0,
-  needs: control,
   request: { id: int64(), retry: retryToken.tagged(0) },
   response: {
     ...jobsError,

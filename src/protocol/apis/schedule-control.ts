@@ -3,7 +3,7 @@
  * schedule, if it exists.
  */
 import { defineApi } from '../api.ts'
-import { jobNeeds, retryToken } from '../jobs.ts'
+import { retryToken } from '../jobs.ts'
 import { schedulePlace, schedulesResponse, scheduleTemplate } from '../schedules.ts'
 import { int64, string, struct } from '../schema.ts'
 
@@ -12,7 +12,6 @@ export const scheduleControl = defineApi({
   name: 'scheduleControl',
   versions: [0, 0],
   flexibleSince: 0,
-  needs: jobNeeds.control,
   request: {
     ...schedulePlace,
     name: string(),
