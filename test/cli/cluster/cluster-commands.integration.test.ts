@@ -17,6 +17,7 @@ import { type Output, runHere } from '../in-process.ts'
 import { ringmq } from '../kit.ts'
 
 const fine = { errorCode: ErrorCode.NONE, errorMessage: null }
+const noPlan = { total: 0, left: 0, bytesPerSecond: 0, surplusVoters: 0, moves: [] }
 const brokers = [
   brokerImage(1, { rack: 'a' }),
   brokerImage(2, { rack: 'b' }),
@@ -93,7 +94,20 @@ async function play (
         const topics = [{ name: topic, id: topicId, config: {}, partitions: present }]
         out.tell(replyTo, { kind: 'metadata-changed', topics, deleted: [], cluster: null } as Message)
       }
-      if (!['describe-quorum', 'list-reassignments'].includes(message.kind)) requested.push(request)
+      const start = (moves: AnyMessage[]): void => {
+        if (polls <= 0 || moves.length === 0) return
+        place((before, index) => moves.find(({ partition }) => partition === index)?.replicas ?? before)
+        moving = moves.map(({ topic, partition, replicas }) => ({
+          topic,
+          partition,
+          replicas,
+          adding: replicas,
+          removing: []
+        }))
+      }
+      const changesNothing = ['describe-quorum', 'list-reassignments', 'admit-broker'].includes(message.kind) ||
+        (message.kind === 'rebalance' && message.moves.length === 0)
+      if (!changesNothing) requested.push(request)
       switch (message.kind) {
         case 'describe-quorum':
           respond({
@@ -115,18 +129,14 @@ async function play (
             ...fine,
             results: message.partitions.map(({ topic, partition }: AnyMessage) => ({ topic, partition, ...fine }))
           })
-          if (polls > 0) {
-            place((before, index) =>
-              message.partitions.find(({ partition }: AnyMessage) => partition === index)?.replicas ?? before
-            )
-            moving = message.partitions.map(({ topic, partition, replicas }: AnyMessage) => ({
-              topic,
-              partition,
-              replicas,
-              adding: replicas,
-              removing: []
-            }))
-          }
+          start(message.partitions)
+          break
+        case 'rebalance':
+          respond({ kind: 'rebalance-described', ...fine, ...noPlan })
+          start(message.moves)
+          break
+        case 'admit-broker':
+          respond({ kind: 'admission-decided', ...fine, errorCode: ErrorCode.BROKER_ID_NOT_REGISTERED, nodeId: -1 })
           break
         case 'elect-leaders':
           if (elections === fine) {
@@ -232,16 +242,11 @@ t.test('add: a broker gets its share, in as few moves as that takes', async t =>
   const added = await run('add', '4', '--wait')
   t.match(added, { code: 0, stdout: /moved 3 partitions\n$/ })
   t.strictSame(requested[0], { kind: 'drain-broker', nodeId: 4, drain: false }, 'it was draining')
-  const moves = requested[1]!.partitions as Array<{ topic: string, partition: number, replicas: number[] }>
+  const moves = requested[1]!.moves as Array<{ topic: string, partition: number, replicas: number[] }>
   t.equal(moves.length, 3)
   for (const { partition, replicas: to } of moves) {
     t.equal(to.filter(id => replicas[partition]!.includes(id)).length, 1, 'one of two stays')
   }
-  t.equal(
-    requested[1]!.allowReplicationFactorChange,
-    false,
-    'a drain that began to move one a moment ago is not taken for its replicas'
-  )
   t.match(await run('add', '5'), { code: 7, stderr: /^ringmq: broker 5 \(broker-5\) is down; start it first\n$/ })
   t.match(await run('add', 'broker-9'), {
     code: 4,

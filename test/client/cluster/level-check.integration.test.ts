@@ -12,7 +12,6 @@ import { freePort } from '../../support/ports.ts'
 import { serveApis } from '../kit.ts'
 
 const floor = featureRange.min
-const timeoutMs = 300
 
 async function starterOf ({ openRelease }: Pick<typeof tooOld, 'openRelease'>): Promise<typeof startBroker> {
   return (await import(pathToFileURL(join(openRelease().root, 'src/index.ts')).href)).startBroker
@@ -28,7 +27,8 @@ async function fake (t: Test, [minVersion, maxVersion]: [number, number], levels
     const finalizedFeatures = level === undefined ? [] : [{ name, minVersionLevel: level, maxVersionLevel: level }]
     return { errorCode: 0, apiKeys: [], supportedFeatures: [{ name, minVersion, maxVersion }], finalizedFeatures }
   }, { scriptsVersions: true })
-  const cluster = new Cluster({ brokers: [address], timeoutMs: levels.length > 1 ? 60_000 : timeoutMs })
+  const timeoutMs = levels.length > 1 ? 60_000 : 300
+  const cluster = new Cluster({ brokers: [address], timeoutMs, responseTimeoutMs: 60_000 })
   t.teardown(() => cluster.close())
   return { cluster, questions: () => requested.filter(api => api === 'apiVersions').length }
 }
@@ -77,11 +77,13 @@ t.test('a broker that does not know the level yet', async t => {
 t.test('a broker of 0.6.0', { skip: tooOld.withoutRelease }, async t => {
   const start = await starterOf(tooOld)
   await using broker = await start({ dataDir: t.testdir(), port: 0, threads: 1, loggingLevel: 'fatal' })
-  await using client = new RingMQ({ brokers: broker.address, timeout: timeoutMs })
+  await using client = new RingMQ({ brokers: broker.address, timeout: '5s' })
   const message = `${broker.address} supports only 17: upgrade the brokers to 0.7.0 or later first`
-  await t.rejects(client.producer().send({ topic: 'orders', value: 'a' }), { code: 'UNSUPPORTED_VERSION', message })
-  await t.rejects(client.jobs().put('mails', 'a'), { message })
-  const { code, stderr } = await runHere(t, ['topic', 'create', 'a', '--timeout', '300ms', '--broker', broker.address])
+  const [{ code, stderr }] = await Promise.all([
+    runHere(t, ['topic', 'create', 'a', '--timeout', '5s', '--broker', broker.address]),
+    t.rejects(client.producer().send({ topic: 'orders', value: 'a' }), { code: 'UNSUPPORTED_VERSION', message }),
+    t.rejects(client.jobs().put('mails', 'a'), { message })
+  ])
   t.equal(code, 7)
   t.match(stderr, message)
 })

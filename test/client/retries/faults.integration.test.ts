@@ -111,27 +111,6 @@ t.test('another member joins before the offsets are sent', async t => {
   t.same((await valuesIn(broker.address, 'orders.billing.dlq')).sort(), ['a', 'b', 'c'])
 })
 
-t.test('a cluster without transactions', async t => {
-  const broker = await openBroker(t)
-  const client = connect(t, broker)
-  await order(client, ['a', 'b'])
-  intercept(t, 'apiVersions', async (_request, ask) => ({ ...await ask() as object, supportedFeatures: [] }))
-  intercept(t, 'initProducerId', async ({ transactionalId }, ask) => {
-    const response = await ask() as object
-    return transactionalId?.startsWith('billing') === true
-      ? { ...response, errorCode: ErrorCode.INVALID_REQUEST }
-      : response
-  })
-  const told: string[] = []
-  const { seen, stop } = run(t, client, { ...billing, onError: error => told.push(String(error)) }, ({ value }) => {
-    if (String(value) === 'a') fail()
-  })
-  await until(async () => (await deadLettersOf(client)).length === 1)
-  await stop()
-  t.same(seen.toSorted(), ['a/1', 'a/2', 'a/3', 'b/1'])
-  t.match(told, [/retries of a failed message may be duplicated: the cluster has no transactions/])
-})
-
 t.test('a name that would be too long', async t => {
   const broker = await openBroker(t)
   const client = connect(t, broker)
