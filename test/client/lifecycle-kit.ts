@@ -26,7 +26,7 @@ const consuming = (consumer: Pick<Consuming, 'close'>, ended: Promise<void>): Co
   close: async options => await consumer.close(options)
 })
 
-/** The handlers of some consumers get only `cutoff`, so the program's own stop stands in for the signal of the others. */
+/** Some handlers get only `cutoff`, so the program's own stop stands in for the `signal` that the others get. */
 function withCutoff (
   consumer: Pick<Consuming, 'close'>,
   handle: Handler,

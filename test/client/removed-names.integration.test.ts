@@ -9,7 +9,7 @@ import { resetWarnings } from '../support/warnings.ts'
 
 resetWarnings(t)
 
-const { address } = await openBroker(t)
+const { address } = await openBroker(t, { httpConsole: 'auto' })
 const client = new RingMQ({ brokers: address })
 t.teardown(async () => await client.close())
 const topic = 'orders'

@@ -90,8 +90,8 @@ export abstract class Attempt {
 }
 
 /**
- * Creates a context's `cutoff` when it is read, because a signal costs more than a fast handler. Programs copy contexts,
- * so a getter would have to be an own property, and defining that is costly too.
+ * Creates a context's `cutoff` when it is read, because a signal costs more than a fast handler. Programs copy
+ * contexts, so a getter would have to be an own property, and defining that is costly too.
  */
 class LazyCutoff implements ProxyHandler<Members> {
   readonly #attempt: Attempt

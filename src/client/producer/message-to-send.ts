@@ -113,7 +113,7 @@ export function messageToSendProblem (
     // Checking the common names first keeps this loop cheap enough to run for every message.
     if (name !== 'topic' && name !== 'value' && name !== 'key' && !fields.includes(name)) {
       // Without its name, a message could be neither found nor cancelled, so a warning is not enough.
-      if (name === 'ownId') {
+      if (name === 'ownId' && message[name as keyof RawSend] != null) {
         return new RingMQError('INVALID_ARGUMENT', `there is no field ownId${suggestion(name, conditionNames)}`)
       }
       warnOfField(message, name, fields)

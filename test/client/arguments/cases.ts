@@ -391,7 +391,7 @@ export const storeNothing: Readonly<Record<string, readonly string[]>> = {
   DelayedProducer: ['query', 'queryNamed', 'list', 'stats', 'getSchedule', 'listSchedules'],
   Consumer: ['run', 'forEach'],
   TransactionalConsumer: ['run', 'forEach'],
-  RetryingConsumer: ['run', 'forEach'],
+  RetryingConsumer: ['forEach'],
   ShareConsumer: ['run'],
   Reader: ['fetch', 'seek'],
   Table: ['get', 'has', 'forEach'],

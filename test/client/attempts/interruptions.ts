@@ -1,4 +1,4 @@
-/** Handlers of retrying and share consumers get no sign of a stop or rebalance, so tests read it from the SDK's parts. */
+/** Handlers of retrying and share consumers get no sign of a stop or rebalance, so tests read it inside the SDK. */
 import type { Test } from 'tap'
 import type * as Attempts from '../../../src/client/attempts/message-attempt.ts'
 import type * as Handlers from '../../../src/client/consumer/partition-handlers.ts'

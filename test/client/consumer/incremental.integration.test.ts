@@ -45,11 +45,12 @@ for (const way of ['run', 'forEach', 'loop', 'poll', 'transactional', 'retrying'
   })
 }
 
+const interruptionOf = watchInterruptions(t, { MessageAttempt, PartitionHandlers })
+
 for (const kind of ['consumer', 'retryingConsumer'] as const) {
   t.test(`${kind}: a running handler holds up only the move of its own partition`, async t => {
     const { client, send, member } = await openScene(t, address)
     const [first, second] = [member(), member()]
-    const interruptionOf = watchInterruptions(t, { MessageAttempt, PartitionHandlers })
     const signals: AbortSignal[] = []
     const gates = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     const handle = async (message: ConsumedMessage, context: WorkContext | MessageContext): Promise<void> => {
