@@ -1,4 +1,4 @@
-/** Serves what the other threads ask of the main thread. The archive's thread and the scans begin at their first use. */
+/** Serves what the other threads ask of the main thread. The archive's thread and the scans begin on demand. */
 import type { NodeFlags } from '../../base/node-flags.ts'
 import type { Resolver } from '../../net/peers/resolver.ts'
 import type { DataDirectory } from '../../storage/disk/data-directory.ts'

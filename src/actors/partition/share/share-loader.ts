@@ -8,10 +8,9 @@ import type { Message, Outbox } from '../../../runtime/actor.ts'
 import { shareLimits } from './limits.ts'
 import type { ShareFailed, ShareRequest, ShareUnwatch } from './messages.ts'
 import type { ShareIo, ShareServices } from './io.ts'
-import type { ShareGroups } from './share-groups.ts'
+import type { ShareEvent, ShareGroups } from './share-groups.ts'
 import type { MovedState } from './share-state.ts'
 import { expectsReply, rejection } from '../messages.ts'
-import type { PartitionMessage } from '../options.ts'
 
 type PartitionIo = Omit<ShareIo, keyof ShareServices>
 
@@ -72,7 +71,8 @@ export class ShareLoader {
   }
 
   /** @returns whether the message belongs to share groups */
-  receive (message: PartitionMessage, out: Outbox, now: number): boolean {
+  receive (any: Message | ShareLoaded, out: Outbox, now: number): boolean {
+    const message = any as ShareRequest | ShareUnwatch | ShareFailed | ShareEvent | ShareLoaded
     switch (message.kind) {
       case 'share-acknowledge':
       case 'share-acquire':

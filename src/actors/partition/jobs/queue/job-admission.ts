@@ -1,6 +1,6 @@
 /**
  * Decides whether the queue takes new jobs, and counts those that it has taken until the store has applied them. Puts,
- * the runs of schedules and the settings of tubes each get a {@link Charge}, which must pass three checks in this order:
+ * the runs of schedules and the settings of tubes each get a {@link Charge}, which passes three checks in this order:
  *
  * 1. The fixed limits of the queue.
  * 2. The quotas for names.
