@@ -64,8 +64,7 @@ export const errorMeanings: Readonly<Record<Exclude<ErrorName, 'NONE'>, string |
   CONCURRENT_TRANSACTIONS:
     'The coordinator has not yet finished an earlier step or transaction of this transactional id.',
   TRANSACTION_COORDINATOR_FENCED: 'A transaction marker comes from a coordinator that has been replaced.',
-  TRANSACTIONAL_ID_AUTHORIZATION_FAILED: 'The client lacks a [right](rights.md) on the transactional id, or the ' +
-    "cluster's feature level has no transactions.",
+  TRANSACTIONAL_ID_AUTHORIZATION_FAILED: 'The client lacks a [right](rights.md) on the transactional id.',
   SECURITY_DISABLED: 'The request needs security, and `security.mode` is `off`.',
   OPERATION_NOT_ATTEMPTED: 'The partition was not added to the transaction, because another one in the request failed.',
   KAFKA_STORAGE_ERROR: 'The broker cannot write or read the partition, for example because its disk is full.',

@@ -73,7 +73,7 @@ async function open (
 ): Promise<{ client: RawClient, requested: AnyMessage[] }> {
   const requested: AnyMessage[] = []
   const kit = await NetworkKit.open(t, {
-    cluster: clusterImage([brokerImage(ownNode), brokerImage(elsewhere)], { featureLevel: transactionsTopic.level }),
+    cluster: clusterImage([brokerImage(ownNode), brokerImage(elsewhere)]),
     topics: [imageOf(transactionsTopic, 'd'), offsets],
     react: (message, out) => {
       requested.push(message)

@@ -6,7 +6,7 @@ import t, { type Test } from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
-import { groupsTopic, internalConfig, transactionsTopic } from '../../../../src/protocol/domain/internal-topics.ts'
+import { groupsTopic, internalConfig } from '../../../../src/protocol/domain/internal-topics.ts'
 import { offsetFetch } from '../../../../src/protocol/apis/offset-fetch.ts'
 import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { txnOffsetCommit } from '../../../../src/protocol/apis/txn-offset-commit.ts'
@@ -41,7 +41,7 @@ async function open (
 ): Promise<{ client: RawClient, requested: AnyMessage[] }> {
   const requested: AnyMessage[] = []
   const kit = await NetworkKit.open(t, {
-    cluster: clusterImage([brokerImage(ownNode)], { featureLevel: transactionsTopic.level }),
+    cluster: clusterImage([brokerImage(ownNode)]),
     topics: [{
       name: groupsTopic.name,
       id: 'c'.repeat(32) as TopicId,
