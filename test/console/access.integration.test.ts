@@ -202,8 +202,8 @@ t.test('under migrate, with a proxy that ends TLS and with certificates', async 
   const link = net.connect(raftPort, '127.0.0.1')
   t.teardown(() => link.destroy())
   link.write(helloFrame({
-    versionMin: 1,
-    versionMax: 1,
+    versionMin: 2,
+    versionMax: 2,
     clusterId: broker.clusterId,
     from: 2 as never,
     nodeName: 'other',

@@ -39,7 +39,6 @@ export function entryOf (bytes: Uint8Array, at: number, base: number, term: numb
     marker: isMarker(bytes, at) ? markerOf(bytes.subarray(at)) : undefined,
     deletesBefore: start?.offset,
     followsFiles: start?.reason === 'files',
-    isAgreement: start?.run !== undefined,
     hidden: hiddenTypeOf(bytes, at) >= ControlType.put ? bytes.slice(at, at + batchBytesOf(bytes, at)) : undefined,
     batch: keepsBatch ? new Uint8Array(bytes.subarray(at, at + batchBytesOf(bytes, at))) : undefined
   }

@@ -30,8 +30,6 @@ export interface Entry {
   readonly deletesBefore?: number | undefined
   /** Whether that start only follows its leader's files, which removes no archived objects. */
   readonly followsFiles?: boolean
-  /** Whether it completes the partition's upgrade to visible offsets. */
-  readonly isAgreement?: boolean
   /** All of it, if it is about pending messages. */
   readonly hidden?: Uint8Array | undefined
   /** All of it, in a run with compaction. A leader's batch may lack its offset and term. */

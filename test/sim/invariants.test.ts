@@ -530,7 +530,7 @@ t.test('SubscriptionsMissNothing', async t => {
     const stage = new Stage()
     stage.group.committed.push(entry(0, 1), entry(1, 1))
     stage.replica(1, []).role = 'leader'
-    const asked = { who: 'c', broker: 1, term: 1, isEstablished: true, isUpgraded: true, settledEnd: 2 }
+    const asked = { who: 'c', broker: 1, term: 1, isEstablished: true, settledEnd: 2 }
     const client = { position: 2, committedOnly: false, needsLeader: true, toldStart: 0, toldEnd: 2 }
     for (let atMs = 0; atMs < 5000; atMs += 500) {
       const seen = { ...asked, ...client, atMs, isOmitted: true, isEmpty: true, ...more }

@@ -9,8 +9,6 @@ export interface Asked {
   readonly term: number
   /** Whether it was a leader then that had committed an entry of its term. */
   readonly isEstablished: boolean
-  /** Whether it has completed the upgrade, and so reports only the offsets of messages and markers. */
-  readonly isUpgraded: boolean
   /** It had all offsets below this one committed and on its disk, from the request to the response. */
   readonly settledEnd: number
 }

@@ -16,16 +16,6 @@ export function visibleIn ({ committed }: GroupView, from: number, end: number):
   return committed.slice(indexAt(committed, from), indexAt(committed, end - 1) + 1).filter(isVisible)
 }
 
-/**
- * Whether a replica that has settled the log up to `end` has completed the upgrade. It is false if a deletion before
- * the upgrade has put the start after a hidden batch, where it stays.
- */
-export function hasAgreed (group: GroupView, end: number): boolean {
-  const starts = group.committed.filter(({ base, deletesBefore }) => base < end && deletesBefore !== undefined)
-  const index = starts.findIndex(({ isAgreement }) => isAgreement)
-  return index >= 0 && starts.slice(0, index).every(({ deletesBefore }) => followsVisible(group, deletesBefore!))
-}
-
 /** Returns the last stable offset of a replica that has settled the log up to `end`. */
 export function stableEndOf ({ committed }: GroupView, end: number): number {
   const open = new Map<number, number>()

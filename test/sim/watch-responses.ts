@@ -13,7 +13,6 @@ import { entriesIn } from './entries.ts'
 import type { GroupView } from './group-view.ts'
 import type { Listeners } from './invariant.ts'
 import type { Asked } from './offset-observations.ts'
-import { hasAgreed } from './offset-view.ts'
 import type { World } from './world.ts'
 
 interface ByPartition {
@@ -45,7 +44,6 @@ export class ResponseWatch {
   readonly #world: World
   readonly #observed: Listeners
   readonly #groupIn: (folder: string) => GroupView | undefined
-  readonly #beginsUpgraded: boolean
   readonly #readers = new Map<AnyApi, (exchange: any) => void>([
     [fetch, exchange => this.#fetched(exchange)],
     [listOffsets, exchange => this.#listed(exchange)],
@@ -57,10 +55,8 @@ export class ResponseWatch {
   constructor (
     world: World,
     observed: Listeners,
-    groupIn: (folder: string) => GroupView | undefined,
-    beginsUpgraded: boolean
+    groupIn: (folder: string) => GroupView | undefined
   ) {
-    this.#beginsUpgraded = beginsUpgraded
     this.#world = world
     this.#observed = observed
     this.#groupIn = groupIn
@@ -75,7 +71,7 @@ export class ResponseWatch {
     const parts = (wanted ?? partsOf(request)).flatMap(sent => {
       const group = this.#groupIn(`${client.topicId}-${sent.index}`)
       const who = `${client.name} at broker ${broker}, ${client.topic}/${sent.index}`
-      return group === undefined ? [] : [{ group, sent, asked: askedOf(group, broker, who, this.#beginsUpgraded) }]
+      return group === undefined ? [] : [{ group, sent, asked: askedOf(group, broker, who) }]
     })
     return response => {
       const tookMs = this.#world.nowMs - sentMs
@@ -178,7 +174,7 @@ const partsOf = (message: unknown): ReadonlyArray<PartOf<ByPartition>> =>
   (message as ByPartition).topics[0]?.partitions ?? []
 
 /** Returns a function that describes the replica once the response has come. */
-function askedOf (group: GroupView, broker: number, who: string, beginsUpgraded: boolean): () => Asked {
+function askedOf (group: GroupView, broker: number, who: string): () => Asked {
   const { replicas, committed } = group
   const replica = replicas.get(broker)
   const { role, term = 0, highWatermark = 0, durableEnd = 0, setbacks } = replica ?? {}
@@ -186,6 +182,6 @@ function askedOf (group: GroupView, broker: number, who: string, beginsUpgraded:
   return () => {
     const isSteady = replicas.get(broker) === replica && replica?.setbacks === setbacks
     const settledEnd = isSteady ? Math.min(highWatermark, durableEnd) : 0
-    return { who, term, isEstablished, settledEnd, isUpgraded: beginsUpgraded || hasAgreed(group, settledEnd) }
+    return { who, term, isEstablished, settledEnd }
   }
 }

@@ -92,7 +92,7 @@ export class Watch {
     })
     this.#invariants = [...more, ...judges, this.workflows]
     this.#observed = listenersOf(this.#invariants)
-    this.responses = new ResponseWatch(world, this.#observed, folder => this.groupIn(folder), true)
+    this.responses = new ResponseWatch(world, this.#observed, folder => this.groupIn(folder))
     this.onAcknowledged = (topicId, partition, batch) => {
       const group = this.#byKey.get(`${topicId}-${partition}`)
       if (group !== undefined) {

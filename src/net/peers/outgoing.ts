@@ -307,11 +307,8 @@ class Attempt implements FrameHandler {
   #helloSent = false
   /** Whether the link has stopped adding frames. */
   #isDraining = false
-  /**
-   * The number of probes (repeated hellos) since the peer last responded to one. It is -Infinity until the first such
-   * response, because older versions never respond to probes and must not be disconnected for that.
-   */
-  #unacknowledgedHellos = -Infinity
+  /** The number of probes (repeated hellos) since the peer last responded to one. */
+  #unacknowledgedHellos = 0
   /** The checks since the peer last said that it reads from this connection. */
   #silentChecks = 0
 
@@ -345,7 +342,7 @@ class Attempt implements FrameHandler {
     if (this.#queue.unsentFrames > 0) {
       // A probe may be queued behind a large frame, so missing responses prove nothing and are not counted. If the peer
       // reads nothing at all, the transport closes the connection.
-      this.#unacknowledgedHellos = Math.min(this.#unacknowledgedHellos, 0)
+      this.#unacknowledgedHellos = 0
       return
     }
     if (this.#unacknowledgedHellos >= unacknowledgedHellosMax) {

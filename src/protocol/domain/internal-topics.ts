@@ -2,7 +2,6 @@
  * The topics in which the cluster stores state for its clients. The active controller creates each one on first use.
  * Their placement, reassignment and elections work as for any other topic, but users cannot change them.
  */
-import { levelFor } from './versions.ts'
 
 export interface InternalTopic {
   readonly name: string
@@ -10,8 +9,6 @@ export interface InternalTopic {
   readonly holds: 'groups' | 'jobs' | 'transactions'
   /** The partition count never changes after creation, because the mapping of keys to partitions must stay the same. */
   readonly partitions: number
-  /** The lowest feature level (the cluster-wide format version) at which the topic can exist. */
-  readonly level: number
   /** Topic settings in addition to those of all internal topics. */
   readonly config?: Readonly<Record<string, string>>
 }
@@ -19,8 +16,7 @@ export interface InternalTopic {
 export const groupsTopic: InternalTopic = {
   name: '__consumer_offsets',
   holds: 'groups',
-  partitions: 16,
-  level: levelFor.internalTopics
+  partitions: 16
 }
 /**
  * The job queue has one partition, because priorities apply across all jobs. A closed segment is kept only while it
@@ -30,15 +26,13 @@ export const jobsTopic: InternalTopic = {
   name: '__jobs',
   holds: 'jobs',
   partitions: 1,
-  level: levelFor.jobs,
   config: { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '0', 'ringmq.pending.max': '10000000' }
 }
 /** The internal topic for transaction state. Like group ids, transactional ids map to partitions by their hash. */
 export const transactionsTopic: InternalTopic = {
   name: '__transactions',
   holds: 'transactions',
-  partitions: 16,
-  level: levelFor.transactions
+  partitions: 16
 }
 export const internalTopics: readonly InternalTopic[] = [groupsTopic, jobsTopic, transactionsTopic]
 /** The replication factor of internal topics, once the cluster has that many brokers. */

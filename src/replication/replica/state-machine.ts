@@ -44,10 +44,10 @@ export interface Decisions<Entry> {
 export interface StateMachineOptions<Entry, Machine extends StateMachine<Entry>> extends TrimmingOptions {
   readonly entries: LogEntries<Entry, Machine>
   /**
-   * Returns whether this replica may lead while its disk is full, in order to serve reads. If so, callers must check
+   * Whether this replica may lead while its disk is full, in order to serve reads. If so, callers must check
    * {@link StateMachineHost.canDecide} each time before they propose entries.
    */
-  readonly leadsWithFullDisk?: () => boolean
+  readonly leadsWithFullDisk?: boolean
   /** Called once this replica is the leader and has applied everything that earlier leaders committed. */
   readonly led: (out: Outbox, now: number) => void
   /** Called when the host has stopped leading, after it has failed all proposals that were waiting to commit. */
@@ -223,7 +223,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
 
   get #mayLead (): boolean {
     const { canAppend, log } = this.#replica
-    return canAppend || (log.rejection === 'full' && this.#options.leadsWithFullDisk?.() === true)
+    return canAppend || (log.rejection === 'full' && this.#options.leadsWithFullDisk === true)
   }
 
   /** Writes this event loop turn's proposals to the log in one batch. */

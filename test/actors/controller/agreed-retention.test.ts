@@ -2,7 +2,6 @@
 import t from 'tap'
 import { othersRetention } from '../../../src/actors/controller/metadata/others-retention.ts'
 import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { partitionConfig } from '../../../src/actors/partition/partition-config.ts'
 import type { BrokerRetention } from '../../../src/config/agreed-retention.ts'
 import { brokerConfig } from '../../../src/config/config.ts'
@@ -17,8 +16,7 @@ const tiered = { 'remote.storage.enable': 'true' }
 const ownConfig = brokerConfig({ logRetentionMs: short.retentionMs, logRetentionBytes: short.retentionBytes })
 const beyondSessionMs = 10_000
 
-const broker = (retention: Partial<BrokerRetention> | undefined, max = levelFor.agreedRetention) => ({
-  features: { min: 1, max },
+const broker = (retention: Partial<BrokerRetention> | undefined) => ({
   retention: retention && { ...short, isSuspended: false, ...retention }
 })
 
@@ -94,15 +92,6 @@ t.test('a broker has joined, but has not registered its defaults yet', async t =
   t.has(settings(), short, "a member's repeated join changes nothing")
   ask({ kind: 'join', body: registration(4, broker(undefined)) })
   t.has(settings(), unlimited)
-})
-
-t.test('a broker of the previous level takes part, and is then upgraded', async t => {
-  const { cluster, restart, settings } = open(broker(undefined, levelFor.agreedRetention - 1))
-  const { brokers } = cluster.node(1).entries.machine.state
-  t.same([...brokers.values()].filter(stored => 'retention' in stored), [], 'nothing new is stored')
-  t.has(settings(), unlimited)
-  restart(3, broker(long))
-  t.has(settings(), long)
 })
 
 t.test('the other founders of a restored cluster have not registered yet', async t => {

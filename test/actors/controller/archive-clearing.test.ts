@@ -2,7 +2,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { clearingLimits } from '../../../src/actors/controller/active/archive-clearing.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { override } from '../../support/override.ts'
 import { Cluster, type ClusterOptions } from './cluster-kit.ts'
 
@@ -11,9 +10,11 @@ const tiered = { 'remote.storage.enable': 'true', 'remote.log.delete.on.disable'
 const done = { result: { isComplete: true } }
 const down = { failure: { problem: 'unavailable', message: 'the store is down' } }
 
-function open (t: Test, options: ClusterOptions = {}) {
+/** @param notesAtOnce  whether the jobs that write manifests succeed without being responded to */
+function open (t: Test, options: ClusterOptions = {}, notesAtOnce = true) {
   override(t, clearingLimits, { retryMs, secondAfterMs, foldersMax: 4 })
-  const cluster = Cluster.ready({ change: () => ({ features: { min: 1, max: levelFor.tiered } }), ...options })
+  const cluster = Cluster.ready(options)
+  const isSkipped = ({ job }: { job: string }): boolean => notesAtOnce && job !== 'remove'
   const ask = (kind: string, topic: object) => {
     const correlation = cluster.leader!.ask({ kind, topics: [topic], validateOnly: false, timeoutMs: 5000 })
     cluster.settle()
@@ -36,7 +37,13 @@ function open (t: Test, options: ClusterOptions = {}) {
       }),
     /** Ends the oldest removal, and returns its folder. */
     respond: async (outcome: object = done): Promise<string | undefined> => {
-      const removal = cluster.leader!.removals.shift()
+      const { removals } = cluster.leader!
+      while (removals.some(isSkipped)) {
+        removals.splice(removals.findIndex(isSkipped), 1)[0]!.end(done)
+        await nextTurn()
+        cluster.settle()
+      }
+      const removal = removals.shift()
       removal?.end(outcome)
       await nextTurn()
       cluster.settle()
@@ -131,9 +138,7 @@ const graceMs = 4 * retryMs
 /** Only one broker has set the grace, and it is not the controller. */
 const withGrace = (t: Test) => {
   const retention = { retentionMs: -1, retentionBytes: -1, isSuspended: false, graceMs }
-  const site = open(t, {
-    change: member => ({ features: { min: 1, max: levelFor.grace }, ...member === 3 && { retention } })
-  })
+  const site = open(t, { change: member => member === 3 ? { retention } : {} }, false)
   return { ...site, request: () => site.cluster.leader!.removals[0]?.request }
 }
 

@@ -17,6 +17,7 @@ import type { Message } from '../../../src/base/effect.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { ActorId, MemberId, NodeId, PartitionIndex, TopicId } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
+import type { ShutOut } from '../../../src/replication/replica/link-messages.ts'
 import { LogEntries } from '../../../src/replication/replica/log-entries.ts'
 import type { Replica } from '../../../src/replication/replica/replica.ts'
 import { ActorKit, type KitOutbox } from '../../runtime/kit.ts'
@@ -55,9 +56,8 @@ export class BrokerNode {
   readonly replies: AnyMessage[] = []
   readonly draining: Array<{ readonly topicId: string, readonly partition: number }> = []
   readonly forgotten: string[] = []
-  /** The handover requests that the in-memory group coordinator has received. */
-  readonly handovers: AnyMessage[] = []
   peers: ReadonlyArray<{ member: MemberId, host: string, port: number }> = []
+  shutOut: ShutOut | undefined
   /** The image of its network actor. */
   readonly topics = new Map<TopicId, TopicImage>()
   image: ClusterImage | undefined
@@ -77,6 +77,8 @@ export class BrokerNode {
   /** The size of the broker's partitions. */
   usedBytes = 0
   change: Parameters<typeof registration>[1]
+  /** Whether its data folder was created at this start. */
+  isFresh = false
   /** Those that it knows of when it looks for the others, besides its peers: `discovery.endpoints`. */
   endpoints: string[] = []
   readonly #waiting = new Map<number, (reply: AnyMessage) => void>()
@@ -142,7 +144,7 @@ export class BrokerNode {
       registration: registration(this.id, this.change),
       founders: cluster.founders,
       knownPeers: cluster.founders,
-      isFresh: false,
+      isFresh: this.isFresh,
       incarnation: this.id,
       onDuplicate: reason => ({ run: () => this.notes.push(`twin: ${reason}`) }),
       onRemoved: (reason, isServing) => ({ run: () => this.notes.push(`${isServing ? 'stops' : 'waits'}: ${reason}`) }),
@@ -273,8 +275,7 @@ export class BrokerNode {
         this.#link(message)
         break
       case groupsId:
-        if (message.kind === 'hand-over-groups') this.handovers.push(message)
-        else this.forgotten.push(message.id)
+        this.forgotten.push(message.id)
         break
       case clientId:
         this.replies.push(message)
@@ -298,6 +299,7 @@ export class BrokerNode {
     switch (message.kind) {
       case 'peers-changed':
         this.peers = message.peers
+        this.shutOut = message.shutOut
         break
       case 'raft-groups-changed':
         for (const group of message.removed) this.groups.delete(group)

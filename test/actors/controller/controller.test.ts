@@ -1,8 +1,8 @@
 /** The controllers of several brokers together: decisions, forwarding, and the metadata that every broker learns. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { groupsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import type { TopicId } from '../../../src/base/ids.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { clientId, groupsId } from './broker-node.ts'
 import { Cluster, shown, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 
@@ -22,7 +22,7 @@ function created (cluster: Cluster, node: BrokerNode, request: Record<string, un
 t.test('founders register, and all brokers know all', async t => {
   const cluster = Cluster.ready()
   for (const node of cluster.nodes) {
-    t.match(node.image, { controller: 1, self: node.nodeId, featureLevel: 1 })
+    t.match(node.image, { controller: 1, self: node.nodeId, featureLevel: 18 })
     t.same(node.image!.brokers.map(({ nodeId, member, name, host, fenced }) => [nodeId, member, name, host, fenced]), [
       [1, 1, 'broker-1', 'host-1', false],
       [2, 2, 'broker-2', 'host-2', false],
@@ -73,9 +73,6 @@ t.test('without an active controller the answer is an error on which clients ask
         errorCode: ErrorCode.NOT_CONTROLLER,
         errorMessage: /a majority of the brokers may be down/
       }]
-    })
-    t.match(created(cluster, node, { kind: 'allocate-producer-id' }), {
-      errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE
     })
     t.equal(node.image!.controller, -1)
   }
@@ -291,7 +288,7 @@ t.test('a new active controller places nothing on its predecessor, which has sto
 })
 
 t.test('new partitions avoid a broker whose controller is silent while its links are up', async t => {
-  const cluster = Cluster.ready({ change: () => ({ features: { min: 1, max: levelFor.health } }) })
+  const cluster = Cluster.ready()
   let count = 0
   const placed = (replicas: number): number[] => {
     const name = `topic-${count++}`
@@ -366,13 +363,12 @@ t.test('to clients a leader on a fenced broker is none', async t => {
 
 t.test('deleting a topic stops its replicas everywhere and takes its files', async t => {
   const cluster = Cluster.ready()
-  const { results: [{ id }] } = created(cluster, cluster.node(1), create('orders', 3))
+  created(cluster, cluster.node(1), create('orders', 3))
   t.match(created(cluster, cluster.node(2), { kind: 'delete-topics', topics: [{ name: 'orders', id: null }] }), {
     results: [{ errorCode: 0 }]
   })
   for (const node of cluster.nodes) {
     t.same([node.topics.size, node.partitions.size, node.files.size, node.groups.size], [0, 0, 0, 1])
-    t.same(node.forgotten, [id])
   }
   // One that was away does it when it is back.
   created(cluster, cluster.node(1), create('orders', 3))
@@ -388,7 +384,6 @@ t.test('a coordinator of groups hears of deleted topics again when it asks, and 
   const ids = ['old', 'kept'].map(name => created(cluster, cluster.node(1), create(name, 1)).results[0]!.id)
   created(cluster, cluster.node(1), { kind: 'delete-topics', topics: [{ name: 'old', id: null }] })
   const node = cluster.node(3)
-  node.forgotten.length = 0
   const others = cluster.nodes.filter(other => other !== node)
   for (const other of others) other.reaches = ({ id }) => id !== 3
   const late = created(cluster, cluster.node(1), create('new', 1, { assignments: [[1], [2], [1]] })).results[0]!.id
@@ -454,6 +449,7 @@ t.test('reads of the metadata that wait when the active controller is deposed ar
 
 t.test('a recreated topic is a new one, also for a broker that catches up by snapshot', async t => {
   const cluster = Cluster.ready({ compaction: { changesMax: 3, overhead: 0 } })
+  created(cluster, cluster.node(1), { kind: 'create-internal-topic', name: groupsTopic.name, timeoutMs: 5000 })
   const { results: [{ id }] } = created(cluster, cluster.node(1), create('orders', 3))
   const others = cluster.nodes.filter(({ id }) => id !== 3)
   for (const node of others) node.reaches = other => other.id !== 3
@@ -467,7 +463,7 @@ t.test('a recreated topic is a new one, also for a broker that catches up by sna
   for (const node of others) node.reaches = () => true
   cluster.advance(3000)
   t.ok(cluster.resets > 0)
-  t.same(cluster.node(3).forgotten, [id])
+  t.same(cluster.node(3).forgotten, Array.from({ length: 16 }, (_, partition) => `${id} in ${partition}`))
 })
 
 t.test('settings reach the partitions', async t => {
@@ -483,9 +479,6 @@ t.test('settings reach the partitions', async t => {
   for (const node of cluster.nodes) {
     for (const { config } of node.partitions.values()) t.same(config, { 'retention.ms': '1000' })
   }
-  t.match(alter([{ name: 'min.insync.replicas', operation: 'set', value: '4' }]), {
-    results: [{ errorCode: ErrorCode.INVALID_CONFIG, errorMessage: /3 replicas/ }]
-  })
   t.match(alter([{ name: 'min.insync.replicas', operation: 'set', value: '2' }]), { results: [{ errorCode: 0 }] })
   t.match(alter([{ name: 'retention.ms', operation: 'delete', value: null }]), { results: [{ errorCode: 0 }] })
   t.same([...cluster.node(3).topics.values()][0]!.config, { 'min.insync.replicas': '2' })
@@ -601,7 +594,7 @@ t.test('the active controller tells how the cluster is', async t => {
     leaderless: 0,
     underReplicated: 1,
     reassigning: 0,
-    featureLevel: 1
+    featureLevel: 18
   })
   t.same(described.voters.map(({ nodeId, directoryId }: AnyMessage) => [nodeId, directoryId]), [
     [1, 'folder-1'],
@@ -635,7 +628,7 @@ t.test('a request that only a newer program knows is refused, and nothing ends b
     if (body.kind === 'forward') body.request.kind = 'paint-topics'
     return true
   }
-  const correlation = three.ask({ kind: 'finalize-feature', level: 1, validateOnly: false })
+  const correlation = three.ask({ kind: 'finalize-feature', level: 18, validateOnly: false })
   cluster.settle()
   t.match(three.respond(correlation), {
     kind: 'feature-answered',

@@ -1,6 +1,5 @@
 /** What a broker tells and gives its clients when it has lost touch with the others. */
 import t from 'tap'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
 import { Cluster, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
@@ -13,8 +12,8 @@ function ask (cluster: Cluster, node: BrokerNode, request: Record<string, unknow
   return node.respond(correlation)!
 }
 
-function withTopic (replicas = 3, level = levelFor.health) {
-  const cluster = Cluster.ready({ change: () => ({ features: { min: 1, max: level } }) })
+function withTopic (replicas = 3) {
+  const cluster = Cluster.ready()
   const topics = [{ name: 'orders', partitions: 1, replicas, config: {} }]
   const { results } = ask(cluster, cluster.node(1), {
     kind: 'create-topics',
@@ -61,15 +60,6 @@ t.test('an only replica keeps its report', async t => {
   cluster.node(leader).feed({ kind: 'leader-resigned', ...place })
   cluster.advance(1000)
   t.same(named(), [leader, leader, leader])
-})
-
-t.test('beside older brokers a withdrawal stays local, and no ids are kept in reserve', async t => {
-  const { cluster, place, leader, named } = withTopic(3, levelFor.health - 1)
-  cluster.node(leader).feed({ kind: 'leader-resigned', ...place })
-  cluster.advance(1000)
-  t.same(named(), [1, 2, 3].map(id => id === leader ? -1 : leader))
-  cluster.depose()
-  t.equal(ask(cluster, cluster.node(2), allocation).errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
 })
 
 t.test('a broker is behind while it lacks a controller, but not during a short election', async t => {

@@ -97,6 +97,7 @@ for (const change of [{}, { directoryId: 'new' }]) {
     cluster.stop(3)
     cluster.advance(7000)
     t.match(requested(cluster, 1, { kind: 'remove-broker', nodeId: 3 }), { errorCode: 0 })
+    if (!('directoryId' in change)) requested(cluster, 1, { kind: 'admit-broker', nodeId: 3 })
     t.match(join(cluster, 3, change), { errorCode: 0, nodeId: 3 })
     t.equal(brokerOf(cluster, 3).fenced, true, 'what it said in its earlier life is over')
   })
@@ -200,7 +201,6 @@ t.test('a folder is known by itself and not by its name: one that was renamed is
   t.same(cluster.node(1).image!.brokers.map(({ nodeId, name }) => [nodeId, name]).at(-1), [4, 'renamed'])
 })
 
-const newest = { features: featureRange }
 const removal =
   'broker 3 (broker-3) was removed from the cluster; to let it join again, run: ringmq cluster admit --id 3'
 
@@ -210,7 +210,7 @@ const admit = (cluster: Cluster, fields: object = {}): AnyMessage =>
 /** Every change leads to a snapshot, so a restart loads the removal from one. */
 function withRemovedBroker (levelOfThird: number = featureRange.max): Cluster {
   const cluster = Cluster.ready({
-    change: id => id === 3 ? { features: { min: 1, max: levelOfThird } } : newest,
+    change: id => ({ features: { min: 1, max: id === 3 ? levelOfThird : featureRange.max } }),
     compaction: { changesMax: 1, overhead: 1000 }
   })
   cluster.stop(3)
@@ -231,7 +231,7 @@ t.test('a removed broker waits until it is admitted, also after a restart and a 
   t.equal(brokerOf(cluster, 3), undefined)
   t.equal(cluster.node(3).image, undefined, 'it serves no clients')
   t.same(cluster.node(3).notes.filter(note => note.includes('removed')), [`waits: ${removal}`])
-  t.match(join(cluster, 3, { ...newest, name: 'renamed' }), { errorCode: ErrorCode.BROKER_ID_NOT_REGISTERED })
+  t.match(join(cluster, 3, { name: 'renamed' }), { errorCode: ErrorCode.BROKER_ID_NOT_REGISTERED })
   t.match(admit(cluster, { name: 'unknown' }), { errorCode: ErrorCode.BROKER_ID_NOT_REGISTERED })
   t.match(admit(cluster, { nodeId: 2 }), { errorCode: ErrorCode.INVALID_REQUEST })
 
@@ -244,21 +244,21 @@ t.test('a removed broker waits until it is admitted, also after a restart and a 
 
 t.test('an empty folder takes the place of a removed one, which cannot displace it later', async t => {
   const cluster = withRemovedBroker()
-  t.match(join(cluster, 3, { ...newest, directoryId: 'empty' }), { errorCode: 0, nodeId: 3, member: 4 })
+  t.match(join(cluster, 3, { directoryId: 'empty' }), { errorCode: 0, nodeId: 3, member: 4 })
   cluster.advance(7000)
   admit(cluster)
-  t.match(join(cluster, 3, newest), {
+  t.match(join(cluster, 3), {
     errorCode: ErrorCode.BROKER_ID_NOT_REGISTERED,
     errorMessage: /another data folder/
   })
 })
 
 t.test('a broker that was removed before the upgrade stays out too', async t => {
-  t.match(join(withRemovedBroker(13), 3, newest), { errorMessage: removal })
+  t.match(join(withRemovedBroker(13), 3), { errorMessage: removal })
 })
 
 t.test('a running broker asks after a long absence, and stops if it was removed', async t => {
-  const cluster = Cluster.ready({ change: () => newest })
+  const cluster = Cluster.ready()
   const absent = cluster.nodes.pop()!
   cluster.advance(8000)
   t.match(requested(cluster, 1, { kind: 'remove-broker', nodeId: 3 }), { errorCode: 0 })
@@ -271,10 +271,10 @@ t.test('a running broker asks after a long absence, and stops if it was removed'
 
 /** Broker 3 is paused, and another folder takes its place. */
 function withPausedBroker (): { cluster: Cluster, paused: BrokerNode, successor: BrokerNode } {
-  const cluster = Cluster.ready({ change: () => newest })
+  const cluster = Cluster.ready()
   const paused = cluster.nodes.pop()!
   cluster.advance(8000)
-  const change = { ...newest, directoryId: 'empty', raftHost: 'raft-successor' }
+  const change = { directoryId: 'empty', raftHost: 'raft-successor' }
   join(cluster, 3, change)
   const successor = cluster.add(3, 3, 4, change)
   cluster.advance(5000)
@@ -342,7 +342,7 @@ t.test('a deposed controller does not stop a broker, which may have its place ba
   const { cluster } = withPausedBroker()
   const deposed = cluster.node(1)
   deposed.replica.confirmedRound = 0
-  const correlation = deposed.ask({ kind: 'join', body: { ...registration(3, newest), yields: true } })
+  const correlation = deposed.ask({ kind: 'join', body: { ...registration(3), yields: true } })
   cluster.settle()
   cluster.elect(2)
   t.match(deposed.respond(correlation), { errorCode: ErrorCode.NOT_CONTROLLER })

@@ -1,7 +1,6 @@
 /** The sequences of events in which brokers could disagree about which of them are short of memory. */
 import t from 'tap'
 import { fullnessReportMs, spareReplicas } from '../../../src/actors/controller/degraded/full-brokers.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { Fullness } from '../../../src/runtime/memory-budget.ts'
 import { Cluster, shown } from './cluster-kit.ts'
@@ -9,10 +8,8 @@ import { Cluster, shown } from './cluster-kit.ts'
 const beatMs = 1000
 
 /** Broker 3 is full. */
-function open (levelOfSecond = levelFor.fullness) {
-  const cluster = Cluster.ready({
-    change: id => ({ features: { min: 1, max: id === 2 ? levelOfSecond : levelFor.fullness } })
-  })
+function open () {
+  const cluster = Cluster.ready()
   const set = (fullness: Fullness): void => {
     cluster.node(3).memory.setFullness(fullness)
     cluster.settle()
@@ -89,12 +86,6 @@ t.test('a full broker restarts, and has room until it has replayed its logs', as
   cluster.restart(3)
   cluster.advance(3 * beatMs)
   t.equal(seenBy(1), 'full')
-})
-
-t.test('nothing is reported beside an older broker', async t => {
-  const { cluster, seenBy } = open(levelFor.fullness - 1)
-  cluster.advance(2 * beatMs)
-  t.equal(seenBy(1), undefined)
 })
 
 t.test('a full broker takes a few more partitions, and then only those for retries', async t => {

@@ -4,7 +4,6 @@ import { movesMax } from '../../../src/actors/controller/active/move-limiter.ts'
 import { outrunMs, stallMs } from '../../../src/actors/controller/degraded/move-stalls.ts'
 import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { type AnyMessage, Cluster } from './cluster-kit.ts'
 import { registration } from './records.ts'
@@ -57,10 +56,9 @@ function setFull (cluster: Cluster, id: number, isFull = true): void {
 function clusterWith (
   founders: number,
   topics: Record<string, number[]>,
-  length = many,
-  max = levelFor.moveLimits
+  length = many
 ): Cluster {
-  const cluster = Cluster.ready({ founders, change: () => ({ features: { min: 1, max } }) })
+  const cluster = Cluster.ready({ founders })
   for (const [name, replicas] of Object.entries(topics)) {
     create(cluster, name, { assignments: Array(length).fill(replicas) })
   }
@@ -310,19 +308,6 @@ t.test('a throttle holds for a drain, through the end of a rebalance, until the 
   t.equal(rate(), 0)
 })
 
-t.test('below the feature level, nothing new is stored or reported', async t => {
-  const cluster = clusterWith(4, { orders: [1, 2, 3] }, many, levelFor.moveLimits - 1)
-  reassign(cluster, movesOf('orders', [1, 2, 4]))
-  rebalance(cluster, { bytesPerSecond: 5000 })
-  cluster.carries = (_from, _to, body) => {
-    if (/isFull|stalledOn/.test(JSON.stringify(body))) t.fail('an older broker gets a new field')
-    return true
-  }
-  setFull(cluster, 4)
-  cluster.advance(stallMs)
-  t.same([movingIn(cluster, 'orders'), stateOf(cluster).tables().movePlan], [many, undefined])
-})
-
 t.test('a broker that refuses writes gets new replicas last, and is not made leader', async t => {
   const cluster = clusterWith(4, { old: [1, 2, 4] }, 1)
   hold(cluster)
@@ -344,11 +329,10 @@ t.test('a broker that refuses writes gets new replicas last, and is not made lea
 })
 
 t.test('a second broker votes only together with a third, and a cluster can shrink to one again', async t => {
-  const change = { features: { min: 1, max: levelFor.moveLimits } }
   const cluster = clusterWith(1, {})
   const join = (id: number): void => {
-    ask(cluster, { kind: 'join', body: registration(id, change) })
-    cluster.add(id, id, id, change)
+    ask(cluster, { kind: 'join', body: registration(id) })
+    cluster.add(id, id, id)
     cluster.advance(3000)
   }
   join(2)

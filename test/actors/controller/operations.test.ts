@@ -86,9 +86,9 @@ t.test('input from another broker is validated first', async t => {
   ]) {
     t.match(requested(cluster, 1, { kind: 'join', body }), { errorCode: ErrorCode.INVALID_REQUEST })
   }
-  t.match(join(cluster, 4, { features: { min: 2, max: 3 } }), {
+  t.match(join(cluster, 4, { features: { min: 19, max: 20 } }), {
     errorCode: ErrorCode.UNSUPPORTED_VERSION,
-    errorMessage: /feature levels 2 to 3/
+    errorMessage: /feature levels 19 to 20/
   })
 })
 
@@ -145,23 +145,6 @@ t.test('a move that is taken back, and what cannot be moved', async t => {
   })
   t.match(reassign(cluster, 0, [1, 1]), { results: [{ errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT }] })
   t.match(reassign(cluster, 0, []), { results: [{ errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT }] })
-  requested(cluster, 1, {
-    kind: 'alter-configs',
-    topics: [{
-      topic: 'orders',
-      replace: true,
-      changes: [{ name: 'min.insync.replicas', operation: 'set', value: '2' }]
-    }],
-    validateOnly: false
-  })
-  t.match(reassign(cluster, 0, [1]), {
-    results: [{ errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT, errorMessage: /min.insync.replicas/ }]
-  })
-  requested(cluster, 1, {
-    kind: 'alter-configs',
-    topics: [{ topic: 'orders', replace: true, changes: [] }],
-    validateOnly: false
-  })
   t.match(reassign(cluster, 0, [1, 2], { allowReplicationFactorChange: false }), {
     results: [{ errorCode: ErrorCode.INVALID_REPLICATION_FACTOR }]
   })
@@ -589,46 +572,46 @@ t.test('a broker that nobody can stand in for stops all the same', async t => {
 })
 
 t.test('the feature level rises when all brokers can do more, and never falls', async t => {
-  const cluster = Cluster.ready({ change: id => ({ features: { min: 1, max: id === 3 ? 2 : 3 } }) })
+  const cluster = Cluster.ready({ change: id => ({ features: { min: 18, max: id === 3 ? 19 : 20 } }) })
   cluster.advance(2000)
-  for (const node of cluster.nodes) t.equal(node.image!.featureLevel, 2)
+  for (const node of cluster.nodes) t.equal(node.image!.featureLevel, 19)
   const finalize = (level: number, validateOnly = false): AnyMessage =>
     requested(cluster, 2, { kind: 'finalize-feature', level, validateOnly })
-  t.match(finalize(3), { errorCode: ErrorCode.FEATURE_UPDATE_FAILED, level: 2, errorMessage: /broker-3/ })
-  t.match(finalize(1), { errorCode: ErrorCode.INVALID_UPDATE_VERSION })
-  t.match(finalize(2), { errorCode: 0, level: 2 })
-  t.match(join(cluster, 4, { features: { min: 1, max: 1 } }), { errorCode: ErrorCode.UNSUPPORTED_VERSION })
+  t.match(finalize(20), { errorCode: ErrorCode.FEATURE_UPDATE_FAILED, level: 19, errorMessage: /broker-3/ })
+  t.match(finalize(18), { errorCode: ErrorCode.INVALID_UPDATE_VERSION })
+  t.match(finalize(19), { errorCode: 0, level: 19 })
+  t.match(join(cluster, 4, { features: { min: 18, max: 18 } }), { errorCode: ErrorCode.UNSUPPORTED_VERSION })
   cluster.stop(3)
-  cluster.node(3).change = { features: { min: 1, max: 3 } }
+  cluster.node(3).change = { features: { min: 18, max: 20 } }
   cluster.restart(3)
   cluster.advance(3000)
-  for (const node of cluster.nodes) t.equal(node.image!.featureLevel, 3)
+  for (const node of cluster.nodes) t.equal(node.image!.featureLevel, 20)
 })
 
 t.test('a program that is older than the feature level of its cluster stops where it learns of it, and does not start again', async t => {
-  const range = (max: number): object => ({ features: { min: 1, max } })
-  const cluster = Cluster.ready({ change: id => range(id === 1 ? 1 : 2) })
+  const range = (max: number): object => ({ features: { min: 18, max } })
+  const cluster = Cluster.ready({ change: id => range(id === 1 ? 18 : 19) })
   cluster.stop(3)
   cluster.stop(1)
-  cluster.node(1).change = range(2)
+  cluster.node(1).change = range(19)
   cluster.restart(1)
   cluster.elect(2)
   cluster.advance(3000)
   for (const id of [1, 2]) {
-    t.equal(cluster.node(id).image!.featureLevel, 2, 'that one is down keeps nobody, it was seen to be new enough')
+    t.equal(cluster.node(id).image!.featureLevel, 19, 'that one is down keeps nobody, it was seen to be new enough')
   }
-  cluster.node(3).change = range(1)
+  cluster.node(3).change = range(18)
   const tooOld = {
     name: 'TooOld',
     message:
-      'broker broker-3 works at feature levels 1 to 1; the cluster is at 2, and is never lowered: start a newer version on this data_dir'
+      'broker broker-3 works at feature levels 18 to 18; the cluster is at 19, and is never lowered: start a newer version on this data_dir'
   }
   t.throws(() => {
     cluster.restart(3)
     cluster.advance(3000)
   }, tooOld)
   t.throws(() => cluster.node(3).start(), tooOld, 'now its own log says so')
-  cluster.node(3).change = range(2)
+  cluster.node(3).change = range(19)
   cluster.node(3).start()
 })
 

@@ -9,16 +9,16 @@ import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
 import { ReplicasNotice } from '../../../src/actors/controller/replicas-notice.ts'
 import type { Manifest } from '../../../src/backup/manifest.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { restoredMetadata } from '../../../src/backup/restore/restored-metadata.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { featureRange } from '../../../src/protocol/domain/versions.ts'
 import { type AnyMessage, Cluster } from './cluster-kit.ts'
 import { created, founders, member, node, registered } from './records.ts'
 
-const current = { features: { min: 1, max: levelFor.rebalance } }
-const earlier = { features: { min: 1, max: levelFor.rebalance - 1 } }
+/** The brokers of old clusters, whose defaults follow from these levels. */
+const upTo = (max: number) => ({ features: { min: 1, max } })
 
-const clusterIn = (racks: string, version = current): Cluster =>
+const clusterIn = (racks: string, version = {}): Cluster =>
   Cluster.ready({ founders: racks.length, change: id => ({ ...version, rack: racks[id - 1]! }) })
 const stateOf = (cluster: Cluster): MetadataState => cluster.leader!.entries.machine.state
 const racksOf = (cluster: Cluster, members: readonly number[] = cluster.metadata.voters): string =>
@@ -175,11 +175,10 @@ t.test('nine founders keep one voter in each rack, through drains and outages', 
 })
 
 t.test('an upgraded cluster keeps its default, and its surplus voters until a rebalance', async t => {
-  const cluster = clusterIn('aabbc', earlier)
-  t.equal(rebalance(cluster, { limitsVoters: true }).errorCode, ErrorCode.UNSUPPORTED_VERSION)
+  const cluster = clusterIn('aabbc', upTo(14))
   for (const one of cluster.nodes) {
     cluster.stop(one.id)
-    one.change = { ...one.change, ...current }
+    one.change = { ...one.change, features: featureRange }
     cluster.restart(one.id)
   }
   cluster.elect(1)
@@ -197,21 +196,21 @@ t.test('the default replicas follow from who founded the cluster, and from its b
       return state.clone().defaultReplicas
     })
   }
-  const raised = { kind: 'feature-finalized', level: levelFor.rebalance } as const
-  const three = [1, 2, 3].map(id => registered(id, current))
+  const raised = { kind: 'feature-finalized', level: 15 } as const
+  const three = [1, 2, 3].map(id => registered(id, upTo(15)))
   const fenced = { kind: 'broker-fenced', nodeId: node(3) } as const
   const drained = { kind: 'broker-draining', nodeId: node(3), draining: true } as const
   t.same(defaults(3, ...three, raised, fenced, drained), [3, 3, 3, 3, 3, 2])
-  t.same(defaults(1, raised, ...three, registered(4, current)), [1, 1, 2, 3, 3], 'a single broker that grows')
+  t.same(defaults(1, raised, ...three, registered(4, upTo(15))), [1, 1, 2, 3, 3], 'a single broker that grows')
   for (const past of [
-    [{ ...raised, level: levelFor.rebalance - 1 }],
+    [{ ...raised, level: 14 }],
     [created(1, [[1]])],
-    [registered(1, current), registered(2, earlier)]
+    [registered(1, upTo(15)), registered(2, upTo(14))]
   ]) t.equal(defaults(1, ...past, ...three, raised).at(-1), 1)
 })
 
 t.test('two brokers use one replica, unless they have been three or an earlier version founded them', async t => {
-  const newest = { features: { min: 1, max: levelFor.twoBrokers } }
+  const newest = upTo(16)
   const outcome = (founderCount: number, ...records: MetadataRecord[]): [number, string[]] => {
     const [warnings, applied] = [[] as string[], new MetadataState(founders(founderCount))]
     for (const record of records) applied.apply(record)
@@ -222,7 +221,7 @@ t.test('two brokers use one replica, unless they have been three or an earlier v
     return [state.defaultReplicas, warnings.map(text => /has (one|two) replica/.exec(text)![1]!)]
   }
   const [first, second, third] = [registered(1, newest), registered(2, newest), registered(3, newest)]
-  const raised = { kind: 'feature-finalized', level: levelFor.twoBrokers } as const
+  const raised = { kind: 'feature-finalized', level: 16 } as const
   const drained = { kind: 'broker-draining', nodeId: node(3), draining: true } as const
   const removed = { kind: 'broker-struck-off', nodeId: node(3) } as const
   t.same(outcome(2, first, second, raised), [1, ['one']])
@@ -232,6 +231,6 @@ t.test('two brokers use one replica, unless they have been three or an earlier v
   t.same(outcome(2, first, second, raised, third), [3, []])
   t.same(outcome(2, first, second, raised, third, drained), [2, ['two']])
   t.same(outcome(3, first, second, third, raised, drained, removed, first), [2, ['two']])
-  t.same(outcome(2, registered(1, current), registered(2, current), first, second, raised), [2, ['two']])
-  t.same(outcome(2, first, registered(2, current), second, raised), [2, ['two']])
+  t.same(outcome(2, registered(1, upTo(15)), registered(2, upTo(15)), first, second, raised), [2, ['two']])
+  t.same(outcome(2, first, registered(2, upTo(15)), second, raised), [2, ['two']])
 })

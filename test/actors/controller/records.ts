@@ -3,6 +3,7 @@ import type { MemberId, NodeId, Offset, PartitionIndex, Term, TopicId } from '..
 import type { Founder } from '../../../src/base/address.ts'
 import { encode } from '../../../src/base/encoding/msgpack.ts'
 import type { RandomSource } from '../../../src/base/prng.ts'
+import { featureRange } from '../../../src/protocol/domain/versions.ts'
 import { stamp } from '../../../src/protocol/record/record-batch.ts'
 import { buildBatch } from '../../../src/protocol/record/records.ts'
 import type { BrokerRegistration } from '../../../src/actors/controller/messages.ts'
@@ -31,7 +32,7 @@ export function registration (id: number, change: Partial<BrokerRegistration> = 
     raftHost: `raft-${id}`,
     raftPort: 9093,
     rack: null,
-    features: { min: 1, max: 1 },
+    features: featureRange,
     ...change
   }
 }

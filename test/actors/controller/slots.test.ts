@@ -4,9 +4,6 @@ import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/ids.ts'
 import { slotCounts, slotPartition } from '../../../src/protocol/domain/message-slots.ts'
 import { type AnyMessage, type BrokerNode, Cluster } from './cluster-kit.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
-
-const level = (max: number): object => ({ features: { min: 1, max } })
 
 function requested (cluster: Cluster, node: BrokerNode, request: Record<string, unknown>): AnyMessage {
   const correlation = node.ask(request)
@@ -15,7 +12,7 @@ function requested (cluster: Cluster, node: BrokerNode, request: Record<string, 
 }
 
 function withTopic (options: ConstructorParameters<typeof Cluster>[0] = {}): { cluster: Cluster, topicId: TopicId } {
-  const cluster = Cluster.ready({ change: () => level(levelFor.slots), ...options })
+  const cluster = Cluster.ready(options)
   const { results } = requested(cluster, cluster.node(1), {
     kind: 'create-topics',
     topics: [{ name: 'orders', partitions: 3, replicas: 3, config: {} }],
@@ -98,9 +95,4 @@ t.test('what is refused', async t => {
   for (const slots of [[-1], [4096], [1.5]]) {
     t.match(requested(cluster, cluster.node(1), assign(topicId, slots)), { errorCode: ErrorCode.INVALID_REQUEST })
   }
-  const old = withTopic({ change: id => level(id === 3 ? levelFor.slots - 1 : levelFor.slots) })
-  t.match(requested(old.cluster, old.cluster.node(1), assign(old.topicId, [1])), {
-    errorCode: ErrorCode.UNSUPPORTED_VERSION,
-    errorMessage: /feature level 6, and the cluster is at 5/
-  })
 })

@@ -274,5 +274,5 @@ t.test('after an upgrade, a founder that is late refuses to restore, but the oth
   late.disk.fault = () => undefined
   t.teardown(adjust<{ max: number }>(featureRange, { max: featureRange.max + 1 }))
   t.same([await start(first), await start(second)], ['started', 'started'])
-  t.match(await start(late), 'began its restore with another version')
+  t.match(await start(late), 'runs another version')
 })

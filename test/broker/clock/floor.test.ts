@@ -1,7 +1,6 @@
 /** The sequences of events around a start with a date before the last run. */
 import t, { type Test } from 'tap'
 import { clockToleranceMs, deliveryWaitMs } from '../../../src/base/timing/dates.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { dateGapsMax } from '../../../src/broker/clock/date-gaps.ts'
 import { deletionWaitMs } from './kit.ts'
 import { type Machine, Machines } from './machines.ts'
@@ -44,9 +43,9 @@ function foundedAhead (count: number): Machines {
 }
 
 for (const [date, aheadMs] of [['in 1970', undefined], ['with an old but plausible date', -3 * month]] as const) {
-  for (const [count, level] of [[1, levelFor.sharedExpiry], [3, levelFor.sharedExpiry], [3, levelFor.clock]] as const) {
-    t.test(`${count} of ${count} boot ${date} after a long power cut, at level ${level}`, async t => {
-      const all = Machines.started(count, level)
+  for (const [count, tellsDates] of [[1, true], [3, true], [3, false]] as const) {
+    t.test(`${count} of ${count} boot ${date} after a long power cut${tellsDates ? '' : ', and tell no dates'}`, async t => {
+      const all = Machines.started(count, tellsDates)
       boot(all, all.list, month, aheadMs)
       areAhead(t, all.list, -month)
       for (const { keeper, clock, hasAlerted } of all.list) {
@@ -64,9 +63,9 @@ for (const [date, aheadMs] of [['in 1970', undefined], ['with an old but plausib
     })
   }
 
-  for (const [count, level] of [[1, levelFor.sharedExpiry], [2, levelFor.sharedExpiry], [2, levelFor.clock]] as const) {
-    t.test(`${count} of 3 boot ${date} at level ${level}: all follow the clock that has kept running`, async t => {
-      const all = Machines.started(3, level)
+  for (const [count, tellsDates] of [[1, true], [2, true], [2, false]] as const) {
+    t.test(`${count} of 3 boot ${date}${tellsDates ? '' : ', and tell no dates'}: all follow the clock that has kept running`, async t => {
+      const all = Machines.started(3, tellsDates)
       const [a, , c] = three(all)
       boot(all, all.list.slice(0, count), day, aheadMs)
       areAhead(t, all.list, 0)

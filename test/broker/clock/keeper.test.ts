@@ -1,7 +1,6 @@
 /** The sequences of events that could make a broker act on a wrong date. */
 import t, { type Test } from 'tap'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { deletionWaitMs } from './kit.ts'
 import { type Machine, Machines } from './machines.ts'
 
@@ -267,14 +266,6 @@ t.test('the last broker that runs sleeps, just after the others have responded',
   all.skip(a.sleptMs = 8 * hour)
   all.run(deletionWaitMs + 2 * minute)
   t.same([a.errors, a.hasAlerted], [right, false])
-})
-
-t.test('below the level, brokers send nothing, and have only the rule for jumps', async t => {
-  const all = Machines.started(3, levelFor.clock - 1)
-  const [, b] = three(all)
-  b.aheadMs = month
-  all.run(2 * minute)
-  t.same([b.errors, b.hasAlerted, all.sent], [seconds(month, month, 0), false, 0])
 })
 
 t.test('a restart does not shorten the wait, and short runs add up', async t => {

@@ -2,7 +2,6 @@
 import { ClockExchange, type ClockMessage } from '../../../src/actors/controller/clock-exchange.ts'
 import type { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
 import type { MemberId } from '../../../src/base/ids.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import type { LastRun } from '../../../src/broker/clock/clock-file.ts'
 import { ClockKeeper } from '../../../src/broker/clock/clock-keeper.ts'
 import { earliestDateMs } from '../../../src/base/timing/dates.ts'
@@ -87,18 +86,21 @@ export class Machines {
   delayMs = () => 0
   copies = 1
   sent = 0
+  /** Brokers of version 0.7.0 respond without their dates until they have replayed their logs. */
+  tellsDates: boolean
   readonly list: Machine[]
   readonly state: MetadataState
   #inFlight: Array<{ atMs: number, from: Machine, to: Machine, message: ClockMessage }> = []
 
-  constructor (count: number, featureLevel = levelFor.sharedExpiry) {
+  constructor (count: number, tellsDates = true) {
+    this.tellsDates = tellsDates
     this.list = Array.from({ length: count }, (_, index) => new Machine(this, index + 1))
-    this.state = { featureLevel, brokers: { size: count }, topics: { size: 1 } } as MetadataState
+    this.state = { brokers: { size: count }, topics: { size: 1 } } as MetadataState
   }
 
   /** Returns machines that have run for ten seconds with right clocks. */
-  static started (count: number, featureLevel?: number): Machines {
-    const all = new Machines(count, featureLevel)
+  static started (count: number, tellsDates?: boolean): Machines {
+    const all = new Machines(count, tellsDates)
     for (const machine of all.list) machine.start()
     all.run(10_000)
     return all
@@ -110,6 +112,10 @@ export class Machines {
 
   send (from: Machine, to: Machine, message: ClockMessage): void {
     this.sent++
+    if (message.kind === 'clock-response' && !this.tellsDates) {
+      const { kind, askedAt, wallMs, isConfirmed } = message
+      message = { kind, askedAt, wallMs, isConfirmed }
+    }
     for (let copy = 0; copy < this.copies; copy++) {
       this.#inFlight.push({ atMs: this.nowMs + this.delayMs(), from, to, message })
     }

@@ -1,6 +1,5 @@
 /** The sequences of events in which a broker must, or must not, take the date of its deletions from its peers. */
 import t from 'tap'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { deletionWaitMs } from './kit.ts'
 import { type Machine, Machines } from './machines.ts'
 
@@ -12,8 +11,8 @@ const three = (all: Machines) => all.list as [Machine, Machine, Machine]
 const expiryErrorMs = ({ errors }: Machine): number => Math.round(errors[2] / 60) * minute + 0
 
 /** Returns a cluster whose first broker has been down for a day. */
-function withAbsentBroker (count: number, featureLevel?: number): Machines {
-  const all = Machines.started(count, featureLevel)
+function withAbsentBroker (count: number, tellsDates?: boolean): Machines {
+  const all = Machines.started(count, tellsDates)
   all.list[0]!.stop()
   all.skip(day)
   all.run(2 * exchangeMs)
@@ -33,13 +32,13 @@ for (const [count, running] of [[3, 2], [3, 1], [2, 1], [5, 2]] as const) {
   })
 }
 
-t.test('a broker returns below the level: it waits until the level rises', async t => {
-  const all = withAbsentBroker(3, levelFor.sharedExpiry - 1)
+t.test('a broker returns while its peers tell no dates: it waits until they do', async t => {
+  const all = withAbsentBroker(3, false)
   const [a] = three(all)
   a.start()
   all.run(exchangeMs)
   t.equal(expiryErrorMs(a), -day)
-  Object.assign(all.state, { featureLevel: levelFor.sharedExpiry })
+  all.tellsDates = true
   all.run(exchangeMs)
   t.equal(expiryErrorMs(a), 0)
 })

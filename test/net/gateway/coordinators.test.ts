@@ -237,33 +237,29 @@ t.test('all groups that are run here are listed', async t => {
   t.same(await list(), [COORDINATOR_NOT_AVAILABLE, ['a0', 'a2', 'b0', 'b2', 'moved']])
 })
 
-t.test('that a group has begun is noted only once no broker of version 0.4.0 would have to replay it', async t => {
-  for (const featureLevel of [15, 16]) {
-    const noted = new Set<unknown>()
-    const react: React = (message, out) => {
-      noted.add(message.hasBegun)
-      respond(out, message, { kind: 'offsets-committed', errorCodes: [] })
-    }
-    const { client } = await open(t, react, { cluster: { ...cluster, featureLevel } })
-    // This broker coordinates some of these groups.
-    for (const groupId of 'abcde') {
-      await client.call(offsetCommit, 10, { groupId, memberId: '', topics: [], hasBegun: true })
-    }
-    t.same([...noted], [featureLevel === 16])
+t.test('that a group has begun reaches its coordinator', async t => {
+  const noted = new Set<unknown>()
+  const react: React = (message, out) => {
+    noted.add(message.hasBegun)
+    respond(out, message, { kind: 'offsets-committed', errorCodes: [] })
   }
+  const { client } = await open(t, react)
+  // This broker coordinates some of these groups.
+  for (const groupId of 'abcde') {
+    await client.call(offsetCommit, 10, { groupId, memberId: '', topics: [], hasBegun: true })
+  }
+  t.same([...noted], [true])
 })
 
-t.test("the SDK's epoch is stored only once no broker of version 0.6.0 would hand it to other clients", async t => {
+t.test("the SDK's epoch is stored in place of the leader epoch", async t => {
   const orders: TopicImage = { ...groups, name: 'orders', id: 'b'.repeat(32) as TopicImage['id'] }
-  for (const featureLevel of [17, 18]) {
-    const stored = new Set<unknown>()
-    const react: React = (message, out) => {
-      stored.add((message as unknown as OffsetCommit).topics[0]!.partitions[0]!.leaderEpoch)
-      respond(out, message, { kind: 'offsets-committed', errorCodes: [NONE] })
-    }
-    const { client } = await open(t, react, { cluster: { ...cluster, featureLevel }, topics: [groups, orders] })
-    const partitions = [{ index: 0, committedOffset: 7, committedMetadata: '', fetchedEpoch: 3 }]
-    await client.call(offsetCommit, 8, { groupId: groupIn(0), memberId: '', topics: [{ name: 'orders', partitions }] })
-    t.same([...stored], [featureLevel === 18 ? -5 : -1])
+  const stored = new Set<unknown>()
+  const react: React = (message, out) => {
+    stored.add((message as unknown as OffsetCommit).topics[0]!.partitions[0]!.leaderEpoch)
+    respond(out, message, { kind: 'offsets-committed', errorCodes: [NONE] })
   }
+  const { client } = await open(t, react, { topics: [groups, orders] })
+  const partitions = [{ index: 0, committedOffset: 7, committedMetadata: '', fetchedEpoch: 3 }]
+  await client.call(offsetCommit, 8, { groupId: groupIn(0), memberId: '', topics: [{ name: 'orders', partitions }] })
+  t.same([...stored], [-5])
 })

@@ -9,12 +9,14 @@ import type { SocketTransport } from '../../../src/net/peers/socket-transport.ts
 import { groupKeyBytes, raftMessageBytes, writeGroupKey, writeRaftMessage } from '../../../src/replication/raft/wire.ts'
 import type { RaftMessage } from '../../../src/replication/raft/messages.ts'
 import { memoryOf } from '../../../src/runtime/rings/ring.ts'
+import { featureRange } from '../../../src/protocol/domain/versions.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { oneOfEachKind } from '../../replication/raft/messages.ts'
 import { until } from '../../support/until.ts'
 import { Broker, groupIds, groups, openPair } from './peer-kit.ts'
 import { frameOf, hello, RawPeer } from './raw-peer.ts'
 
+const future = { versionMax: 5, incarnation: 1, features: featureRange }
 const rejections = (broker: Broker, name: (typeof peerRejectionReasons)[number]): number =>
   broker.count(metrics.peerRefusals, peerRejectionReasons.indexOf(name))
 
@@ -43,8 +45,8 @@ t.test('hellos that do not fit are refused with the reason', async t => {
     [{ from: 0 as MemberId }, RejectReason.malformed, /member 0/],
     [{ from: -3 as MemberId }, RejectReason.malformed, /member -3/],
     [{ purpose: 4 as Purpose }, RejectReason.malformed, /purpose 4/],
-    [{ versionMin: 3, versionMax: 5 }, RejectReason.version, /versions 3 to 5; this broker supports 1 to 2/],
-    [{ versionMin: 0, versionMax: 0 }, RejectReason.version, /versions 0 to 0/]
+    [{ ...future, versionMin: 4 }, RejectReason.version, /versions 4 to 5; this broker supports 2 to 3/],
+    [{ versionMin: 1, versionMax: 1 }, RejectReason.version, /versions 1 to 1/]
   ]
   for (const [changes, code, reason] of cases) {
     const peer = await RawPeer.connect(t, broker)
@@ -68,12 +70,12 @@ t.test('hellos that do not fit are refused with the reason', async t => {
 t.test('a broker of a later version that speaks ours too is welcome', async t => {
   const broker = await Broker.open(t, { member: 1 })
   const peer = await RawPeer.connect(t, broker)
-  const later = Buffer.concat([helloFrame(hello(broker, { versionMin: 1, versionMax: 4 })), Buffer.from('more')])
+  const later = Buffer.concat([helloFrame(hello(broker, future)), Buffer.from('more')])
   later.writeInt32BE(later.length - 4)
   peer.write(later)
   const { key, body } = await peer.frame()
   t.equal(key, FrameKey.welcome)
-  t.equal(body.readInt16BE(0), 2)
+  t.equal(body.readInt16BE(0), 3)
 })
 
 t.test('what is no hello is refused or dropped', async t => {
@@ -85,8 +87,8 @@ t.test('what is no hello is refused or dropped', async t => {
   const responded: ReadonlyArray<[bytes: Uint8Array, code: number]> = [
     [wrongMagic, RejectReason.malformed],
     [wrongVersion, RejectReason.version],
-    [frameOf(FrameKey.raft, 1, new Uint8Array(40)), RejectReason.malformed],
-    [frameOf(FrameKey.beat, 1, new Uint8Array(8)), RejectReason.malformed],
+    [frameOf(FrameKey.raft, 2, new Uint8Array(40)), RejectReason.malformed],
+    [frameOf(FrameKey.beat, 2, new Uint8Array(8)), RejectReason.malformed],
     [frameOf(FrameKey.hello, 0, new Uint8Array(0)), RejectReason.malformed],
     [frameOf(0, 9, Buffer.from('a produce request of a client that has the wrong port')), RejectReason.malformed],
     [frameOf(FrameKey.join, 0, Buffer.from([0xc1])), RejectReason.malformed],
@@ -144,39 +146,39 @@ t.test('peers that were welcomed and then say what is none', async t => {
   const message = { kind: 'timeout-now', from, to: broker.member, term: 1 } as RaftMessage
   const good = raftBody(message)
   const cases: Record<string, Uint8Array> = {
-    'a version that was not agreed on': frameOf(FrameKey.raft, 2, good),
-    'a key that is none': frameOf(1, 1, good),
-    'a beat among batches': beatFrame(1, 0, 5),
-    'a group that is cut': frameOf(FrameKey.raft, 1, good.subarray(0, 19)),
-    'no message': frameOf(FrameKey.raft, 1, good.subarray(0, 20)),
-    'half a message': frameOf(FrameKey.raft, 1, good.subarray(0, good.length - 1)),
-    'more than a message': frameOf(FrameKey.raft, 1, Buffer.concat([good, Buffer.from([0])])),
-    'in the name of another': frameOf(FrameKey.raft, 1, raftBody({ ...message, from: 8 as MemberId })),
-    'for another': frameOf(FrameKey.raft, 1, raftBody({ ...message, to: 8 as MemberId })),
-    'no MessagePack': frameOf(FrameKey.controller, 1, Buffer.from([0xc1])),
-    'MessagePack that lies': frameOf(FrameKey.controller, 1, Buffer.from([0xdd, 0x7f, 0xff, 0xff, 0xff])),
-    'no message for a controller': frameOf(FrameKey.controller, 1, encode({ kind: 5 })),
-    'nothing for a controller': frameOf(FrameKey.controller, 1, encode(null)),
-    'a question without its group': frameOf(FrameKey.request, 1, good.subarray(0, 19)),
-    'no question': frameOf(FrameKey.request, 1, good.subarray(0, 20)),
-    'a question without a kind': frameOf(FrameKey.request, 1, askBody({ token: 1 })),
-    'a question of nobody': frameOf(FrameKey.request, 1, askBody({ kind: 'end-claim', token: 1 }, { life: undefined })),
+    'a version that was not agreed on': frameOf(FrameKey.raft, 3, good),
+    'a key that is none': frameOf(1, 2, good),
+    'a beat among batches': beatFrame(2, 0, 5),
+    'a group that is cut': frameOf(FrameKey.raft, 2, good.subarray(0, 19)),
+    'no message': frameOf(FrameKey.raft, 2, good.subarray(0, 20)),
+    'half a message': frameOf(FrameKey.raft, 2, good.subarray(0, good.length - 1)),
+    'more than a message': frameOf(FrameKey.raft, 2, Buffer.concat([good, Buffer.from([0])])),
+    'in the name of another': frameOf(FrameKey.raft, 2, raftBody({ ...message, from: 8 as MemberId })),
+    'for another': frameOf(FrameKey.raft, 2, raftBody({ ...message, to: 8 as MemberId })),
+    'no MessagePack': frameOf(FrameKey.controller, 2, Buffer.from([0xc1])),
+    'MessagePack that lies': frameOf(FrameKey.controller, 2, Buffer.from([0xdd, 0x7f, 0xff, 0xff, 0xff])),
+    'no message for a controller': frameOf(FrameKey.controller, 2, encode({ kind: 5 })),
+    'nothing for a controller': frameOf(FrameKey.controller, 2, encode(null)),
+    'a question without its group': frameOf(FrameKey.request, 2, good.subarray(0, 19)),
+    'no question': frameOf(FrameKey.request, 2, good.subarray(0, 20)),
+    'a question without a kind': frameOf(FrameKey.request, 2, askBody({ token: 1 })),
+    'a question of nobody': frameOf(FrameKey.request, 2, askBody({ kind: 'end-claim', token: 1 }, { life: undefined })),
     'a question that waits for a text': frameOf(
       FrameKey.request,
       1,
       askBody({ kind: 'extend-job', id: 1, token: 1 }, { waitMs: 'x' })
     ),
-    'no answer': frameOf(FrameKey.response, 1, encode({ life: 1, number: 1, thread: 0 })),
+    'no answer': frameOf(FrameKey.response, 2, encode({ life: 1, number: 1, thread: 0 })),
     'an answer to a thread below 0': frameOf(
       FrameKey.response,
       1,
       encode({ life: 1, number: 1, thread: -1, reply: { kind: 'job-done' } })
     ),
-    'too large': frameOf(FrameKey.raft, 1, new Uint8Array(100_001))
+    'too large': frameOf(FrameKey.raft, 2, new Uint8Array(100_001))
   }
   for (const [name, bytes] of Object.entries(cases)) {
     const peer = await (await RawPeer.connect(t, broker)).greet(broker)
-    peer.write(frameOf(FrameKey.raft, 1, good))
+    peer.write(frameOf(FrameKey.raft, 2, good))
     peer.write(bytes)
     const rejected = await peer.rejection()
     if (name === 'too large') t.equal(rejected, undefined, name)
@@ -212,9 +214,9 @@ t.test('partitions get from other brokers only what they take from them, and onl
   ]
   let number = 0
   for (const [message, waitMs] of rejected) {
-    peer.write(frameOf(FrameKey.request, 1, askBody(message, { number: ++number, waitMs })))
+    peer.write(frameOf(FrameKey.request, 2, askBody(message, { number: ++number, waitMs })))
   }
-  peer.write(frameOf(FrameKey.request, 1, askBody({ ...extend, ofALaterVersion: 1 }, { number: ++number, waitMs: 10 })))
+  peer.write(frameOf(FrameKey.request, 2, askBody({ ...extend, ofALaterVersion: 1 }, { number: ++number, waitMs: 10 })))
   await until(() => broker.got('extend-job').length > 0)
   t.equal(broker.received.filter(({ actor }) => actor === groupIds[0]).length, 1)
   t.equal(rejections(broker, 'malformed'), rejected.length)
@@ -226,9 +228,9 @@ t.test('a group that is not here costs its message and nothing else', async t =>
   const broker = await Broker.open(t, { member: 1 })
   const peer = await (await RawPeer.connect(t, broker)).greet(broker)
   const message = { kind: 'timeout-now', from: 7, to: broker.member, term: 1 } as RaftMessage
-  peer.write(frameOf(FrameKey.raft, 1, raftBody(message, `${'f'.repeat(32)}-0` as RaftGroupKey)))
-  peer.write(frameOf(FrameKey.raft, 1, raftBody(message, `${'a'.repeat(32)}-1` as RaftGroupKey)))
-  peer.write(frameOf(FrameKey.raft, 1, raftBody(message)))
+  peer.write(frameOf(FrameKey.raft, 2, raftBody(message, `${'f'.repeat(32)}-0` as RaftGroupKey)))
+  peer.write(frameOf(FrameKey.raft, 2, raftBody(message, `${'a'.repeat(32)}-1` as RaftGroupKey)))
+  peer.write(frameOf(FrameKey.raft, 2, raftBody(message)))
   await until(() => broker.raftOf(groupIds[0]!).length === 1)
   t.equal(broker.got('raft-in').length, 1)
   t.equal(broker.count(metrics.peerDropped, peerDropReasons.indexOf('no-group')), 2)
@@ -240,9 +242,9 @@ t.test('frames cut at every place, and bytes that were changed, end a connection
   const random = seededRandom(4)
   const frames = Buffer.concat([
     ...oneOfEachKind().map(message =>
-      frameOf(FrameKey.raft, 1, raftBody({ ...message, from: 7, to: 1 } as RaftMessage))
+      frameOf(FrameKey.raft, 2, raftBody({ ...message, from: 7, to: 1 } as RaftMessage))
     ),
-    frameOf(FrameKey.controller, 1, encode({ kind: 'x' }))
+    frameOf(FrameKey.controller, 2, encode({ kind: 'x' }))
   ])
   const before = broker.got('raft-in').length
   for (let cut = 0; cut < frames.length; cut += 1 + random.uint32() % 7) {
@@ -268,10 +270,10 @@ t.test('frames cut at every place, and bytes that were changed, end a connection
 t.test('beats are answered with who this is, and nothing but beats', async t => {
   const broker = await Broker.open(t, { member: 1 })
   const peer = await (await RawPeer.connect(t, broker)).greet(broker, { purpose: Purpose.beat })
-  peer.write(beatFrame(1, 31, 5))
+  peer.write(beatFrame(2, 31, 5))
   const { key, correlation, body } = await peer.frame()
   t.same([key, correlation, Number(body.readBigInt64BE(0))], [FrameKey.beat, 31, 1000])
-  peer.write(frameOf(FrameKey.raft, 1, raftBody({ kind: 'timeout-now', from: 7, to: 1, term: 1 } as RaftMessage)))
+  peer.write(frameOf(FrameKey.raft, 2, raftBody({ kind: 'timeout-now', from: 7, to: 1, term: 1 } as RaftMessage)))
   t.match(await peer.rejection(), { code: RejectReason.malformed })
   t.equal(broker.got('raft-in').length, 0)
 })
@@ -280,7 +282,7 @@ t.test('a peer that never reads the responses to beats is disconnected', async t
   const broker = await Broker.open(t, { member: 1 })
   const peer = await (await RawPeer.connect(t, broker)).greet(broker, { purpose: Purpose.beat })
   peer.socket.pause()
-  const beats = Buffer.concat(Array.from({ length: 10_000 }, () => beatFrame(1, 0, 5)))
+  const beats = Buffer.concat(Array.from({ length: 10_000 }, () => beatFrame(2, 0, 5)))
   while (broker.count(metrics.peerConnections) === 1) {
     peer.write(beats)
     await new Promise(resolve => setTimeout(resolve, 1))
@@ -316,7 +318,7 @@ t.test('a thread of a peer that connects anew takes the place of its connection 
   await second.greet(broker)
   await first.until(() => first.closed)
   // A way there and back, so that what was to be closed is.
-  others.at(-1)!.write(beatFrame(1, 0, 5))
+  others.at(-1)!.write(beatFrame(2, 0, 5))
   await others.at(-1)!.frame()
   t.equal(broker.count(metrics.peerConnections), 4)
   t.notOk([second, ...others].some(({ closed }) => closed))

@@ -72,7 +72,7 @@ export class FakeBroker {
   onFrame = (connection: FakeConnection, { key, correlation }: FakeFrame): void => {
     if (key === FrameKey.hello) {
       connection.socket.write(
-        welcomeFrame(correlation, { version: 1, member: this.member, acceptor: unpairedAcceptor })
+        welcomeFrame(correlation, { version: 2, member: this.member, acceptor: unpairedAcceptor })
       )
     }
   }

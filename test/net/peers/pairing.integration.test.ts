@@ -2,10 +2,8 @@
 import t, { type Test } from 'tap'
 import type { Message } from '../../../src/base/effect.ts'
 import { metrics, peerDropReasons } from '../../../src/runtime/metrics/metrics.ts'
-import { protocolRange } from '../../../src/protocol/domain/versions.ts'
 import { FrameKey } from '../../../src/net/peers/frames.ts'
 import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
-import { override } from '../../support/override.ts'
 import { until } from '../../support/until.ts'
 import { MemoryNetwork, type Side } from './memory-network.ts'
 import { Broker, type BrokerOptions, groupIds, groups, openPair } from './peer-kit.ts'
@@ -35,7 +33,6 @@ class World {
       await Broker.open(t, { member, port: member, scheduler, transport: network.transport(member), ...options })
     const a = world.a = await open(1, first)
     const b = world.b = await open(2, second)
-    a.shared.allRely = b.shared.allRely = true
     a.know(b)
     b.know(a)
     await scheduler.advance(10)
@@ -293,13 +290,6 @@ t.test('the peer spreads its partitions', async t => {
   const world = await World.open(t, {}, { threads: 3, isPacking: false })
   t.equal(await world.connectsWithin(5000), 0)
   t.same(await world.reached(), [2])
-})
-
-t.test('the peer speaks only the first version of the protocol', async t => {
-  override(t, protocolRange as { max: number }, { max: 1 })
-  const world = await World.open(t, { threads: 2 }, { threads: 2 })
-  t.equal(await world.connectsWithin(5000), 0)
-  await world.isUndisturbed(t)
 })
 
 t.test('brokers with 64 threads try a few connections a second, and leave the first threads to their pairs', async t => {

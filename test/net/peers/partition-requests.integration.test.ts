@@ -94,7 +94,7 @@ t.test('what cannot be sent is refused at once', async t => {
     'too many bytes are open'
   )
   t.equal(reasonOf(first), undefined)
-  b.tell({ kind: 'peers-changed', peers: [] } as Message)
+  b.tell({ kind: 'peers-changed', peers: [], shutOut: [] } as Message)
   network.cutOff(1, 2)
   await scheduler.advance(1000)
   t.equal(reasonOf(first), 'restarting')
@@ -105,7 +105,6 @@ t.test('what cannot be sent is refused at once', async t => {
 for (const thread of [0, 1]) {
   t.test(`a retry on thread ${thread} fails at once if the peer is down but still accepts frames`, async t => {
     const { scheduler, network, a, b } = await setUp(t, stored, 2)
-    a.shared.allRely = b.shared.allRely = true
     // A firewall silences only the connections that the peer opens.
     network.withheld = side => side.listener !== undefined && side.remote === 'memory:1'
     const first = a.ask(b.member, put('first'), { thread })

@@ -5,7 +5,7 @@
 import type { Test } from 'tap'
 import { remoteKinds } from '../../../src/broker/reactor/remote-kinds.ts'
 import { peersCodecs } from '../../../src/replication/replica/link-codec.ts'
-import type { PeerAddress, RaftIn } from '../../../src/replication/replica/link-messages.ts'
+import type { PeerAddress, RaftIn, ShutOut } from '../../../src/replication/replica/link-messages.ts'
 import type { Outage } from '../../../src/replication/replica/link-messages.ts'
 import type { Message } from '../../../src/base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, NodeId, ThreadIndex } from '../../../src/base/ids.ts'
@@ -81,16 +81,11 @@ export class Broker {
   readonly beatsMs: number[] = []
   /** All that groups and controller were told, in order; bytes are copies. */
   readonly received: Received[] = []
-  readonly shared = {
-    down: new Set<MemberId>(),
-    outages: new Map<MemberId, Outage>(),
-    allRely: false,
-    tellsIncarnation: true,
-    loggedLevel: 0
-  }
+  readonly shared = { down: new Set<MemberId>(), outages: new Map<MemberId, Outage>() }
   system!: ActorSystem
   port = 0
   peers: PeerAddress[] = []
+  shutOut: ShutOut = []
   #incarnation: number
   #incarnations = 0
   #correlation = 0
@@ -221,7 +216,7 @@ export class Broker {
 
   /** What a controller tells the links: the groups here, and who else there is. */
   tellAll (links: ActorId): void {
-    this.system.tell(links, { kind: 'peers-changed', peers: this.peers } as Message)
+    this.system.tell(links, { kind: 'peers-changed', peers: this.peers, shutOut: this.shutOut } as Message)
     this.system.tell(
       links,
       {
@@ -238,7 +233,9 @@ export class Broker {
 
   knowAddresses (...peers: PeerAddress[]): void {
     this.peers = peers
-    this.links.forEach((_, thread) => this.tell({ kind: 'peers-changed', peers: this.peers } as Message, thread))
+    this.links.forEach((_, thread) =>
+      this.tell({ kind: 'peers-changed', peers: this.peers, shutOut: this.shutOut } as Message, thread)
+    )
   }
 
   tell (message: Message, thread = 0): void {

@@ -144,10 +144,10 @@ t.test('one that does not welcome, or says something else, is tried again', asyn
       socket.write(welcomeFrame(0, { version: protocolRange.max + 1, member: fake.member, acceptor: unpairedAcceptor }))
     },
     (_, { socket }) => {
-      socket.write(welcomeFrame(0, { version: 1, member: 99 as MemberId, acceptor: unpairedAcceptor }))
+      socket.write(welcomeFrame(0, { version: 2, member: 99 as MemberId, acceptor: unpairedAcceptor }))
     },
     (_, { socket }) => {
-      socket.write(beatFrame(1, 0, 5))
+      socket.write(beatFrame(2, 0, 5))
     },
     (_, { socket }) => {
       socket.end(Buffer.from([0, 0, 0, 8, 0, 0]))

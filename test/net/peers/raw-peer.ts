@@ -93,8 +93,8 @@ export class RawPeer {
 
 export function hello (to: Broker, changes: Partial<Hello> = {}): Hello {
   return {
-    versionMin: 1,
-    versionMax: 1,
+    versionMin: 2,
+    versionMax: 2,
     clusterId,
     from: 7 as MemberId,
     nodeName: 'raw',

@@ -165,7 +165,7 @@ t.test('groups that come later are told who is down', async t => {
     } as unknown as Message
   )
   t.same(statuses(a, groupIds[1]!), ['2 down'])
-  a.tell({ kind: 'peers-changed', peers: a.peers } as Message)
+  a.tell({ kind: 'peers-changed', peers: a.peers, shutOut: [] } as Message)
   t.same(statuses(a, controllerId), ['2 down'], 'and so is a controller that begins anew')
 })
 
@@ -233,38 +233,8 @@ t.test('a connection for batches that leads nowhere is made anew, though the bea
   a.raft({ ...timeoutNow, to: b.member })
   await scheduler.advance(10)
   t.equal(b.got('raft-in').length, 1)
-  t.equal(a.said(/link to a peer ended: .* hellos got no response/).length, 1)
+  t.equal(a.said(/link to a peer ended: .*the peer has read nothing for/).length, 1)
   t.same(statuses(a), ['2 up'])
-})
-
-t.test('an older program, which welcomes once, keeps its connections', async t => {
-  const { scheduler, network } = await setUp(t, {
-    withheld: (side, key) => key === FrameKey.welcome && side.keys.has(key)
-  })
-  const before = network.connects
-  await scheduler.advance(120_000)
-  t.equal(network.connects, before)
-})
-
-t.test('so does who is long at taking a large frame: hellos wait behind it', async t => {
-  const { scheduler, network, a, b } = await setUp(t)
-  await scheduler.advance(5000)
-  const before = network.connects
-  const line = [...network.sides].find(side =>
-    isBulk(side) && side.keys.has(FrameKey.hello) && side.remote === 'memory:2'
-  )!
-  // The kernel takes no more than a part of it; that is for the transport to judge.
-  line.write = () => false
-  a.raft({ ...timeoutNow, to: b.member })
-  await scheduler.advance(120_000)
-  t.equal(network.connects, before)
-  Reflect.deleteProperty(line, 'write')
-  line.handler.taken()
-  await scheduler.advance(20_000)
-  t.equal(network.connects, before)
-  a.raft({ ...timeoutNow, to: b.member })
-  await scheduler.advance(10)
-  t.equal(b.got('raft-in').length, 1)
 })
 
 t.test('a peer that nobody reaches is tried less and less often, but always again', async t => {
@@ -272,7 +242,7 @@ t.test('a peer that nobody reaches is tried less and less often, but always agai
   const network = new MemoryNetwork(scheduler)
   const a = await Broker.open(t, { member: 1, port: 1, scheduler, transport: network.transport(1) })
   a.peers = [{ ...a.address, member: 2 as never, port: 9 }]
-  a.tell({ kind: 'peers-changed', peers: a.peers } as Message)
+  a.tell({ kind: 'peers-changed', peers: a.peers, shutOut: [] } as Message)
   await scheduler.advance(60_000)
   const first = network.connects
   // Two links, at most 2 s apart, at least 1 s.
@@ -299,9 +269,8 @@ t.test('frames that are lost or come twice break nothing', async t => {
   t.same(got, got.toSorted((x, y) => x - y), 'in order all the same')
 })
 
-t.test('where partitions rely on the links, a dead connection for batches is replaced within seconds', async t => {
+t.test('a dead connection for batches is replaced within seconds', async t => {
   const { scheduler, network, a, b } = await setUp(t, { threads: 3 })
-  a.shared.allRely = b.shared.allRely = true
   await scheduler.advance(25_000) // the links find their threads
   const before = network.connects
   await scheduler.advance(20_000)
@@ -315,7 +284,6 @@ t.test('where partitions rely on the links, a dead connection for batches is rep
 
 t.test('a connection whose probes are stuck behind batches counts as working', async t => {
   const { scheduler, network, a, b } = await setUp(t)
-  a.shared.allRely = b.shared.allRely = true
   const before = network.connects
   network.withheld = (side, key) => key === FrameKey.hello && side.remote === 'memory:2'
   for (let second = 0; second < 10; second++) {

@@ -432,7 +432,7 @@ t.test('a new leader whose disk is full takes decisions when there is room', asy
 })
 
 t.test('the only member answers reads with a full disk, if its owner wants to lead without room', async t => {
-  const sum = new Sum({ leadsWithFullDisk: () => true }, { initial: [1] })
+  const sum = new Sum({ leadsWithFullDisk: true }, { initial: [1] })
   const { cluster } = sum
   const node = await sum.deciding()
   sum.add(node, 'a', 1)

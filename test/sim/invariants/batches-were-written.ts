@@ -14,8 +14,8 @@ export class BatchesWereWritten implements Invariant {
     this.#violate = message => violate('BatchesWereWritten', message)
   }
 
-  fetchSeen (group: GroupView, { who, batches, committedOnly, isUpgraded }: FetchSeen): void {
-    for (const batch of isUpgraded ? batches : batches.filter(isVisible)) {
+  fetchSeen (group: GroupView, { who, batches, committedOnly }: FetchSeen): void {
+    for (const batch of batches) {
       const { base, end, term, crc, producerId, marker } = batch
       const entry = entryAt(group.committed, base)
       if (entry === undefined || !isVisible(batch) || !isVisible(entry) || entry.term !== term) {

@@ -15,10 +15,10 @@ export class EndsAreVisible implements Invariant {
   }
 
   endTold (group: GroupView, told: EndTold): void {
-    const { who, offset, isStable, position, isUpgraded } = told
+    const { who, offset, isStable, position } = told
     const what = `${who}: the ${isStable ? 'last stable' : 'end'} offset ${offset}`
     // A client that stands in the last hidden run is told its own position.
-    if (isUpgraded && offset !== position && !followsVisible(group, offset)) {
+    if (offset !== position && !followsVisible(group, offset)) {
       this.#violate(`${what} follows no message or marker; the last one ends at ${visibleEndOf(group, offset)}`)
     }
     const end = coveredEndOf(group, told)

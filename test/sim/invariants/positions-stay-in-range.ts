@@ -14,14 +14,14 @@ export class PositionsStayInRange implements Invariant {
     this.#violate = message => violate('PositionsStayInRange', message)
   }
 
-  startTold (group: GroupView, { who, offset, isUpgraded }: StartTold): void {
-    if (isUpgraded && !followsVisible(group, offset) && !group.uncheckedStarts.has(offset)) {
+  startTold (group: GroupView, { who, offset }: StartTold): void {
+    if (!followsVisible(group, offset) && !group.uncheckedStarts.has(offset)) {
       this.#violate(`${who}: the start ${offset} follows no message or marker`)
     }
   }
 
-  outOfRange (group: GroupView, { who, isUpgraded }: Asked, position: number): void {
-    if (!isUpgraded || position > group.committedEnd) return
+  outOfRange (group: GroupView, { who }: Asked, position: number): void {
+    if (position > group.committedEnd) return
     if (group.uncheckedStarts.values().some(start => position < start)) return
     if (visibleIn(group, position, group.removedEnd).length === 0) {
       this.#violate(`${who}: ${position} is out of range, though no later message was removed`)

@@ -18,15 +18,15 @@ const startOf = (entries: readonly Entry[]): number => Math.max(0, ...entries.ma
 
 export class ReadersComeToRest implements Invariant {
   readonly #violate: (message: string) => void
-  /** Only for upgraded logs that clients read. A coordinator repeats its start whenever it needs an empty entry. */
+  /** Only for logs that clients read. A coordinator repeats its start whenever it needs an empty entry. */
   readonly #checkedFrom = new Map<GroupView, number>()
 
   constructor (violate: Violate) {
     this.#violate = message => violate('ReadersComeToRest', message)
   }
 
-  fetchSeen (group: GroupView, { who, position, end, seemsAtEnd, isUpgraded }: FetchSeen): void {
-    if (isUpgraded && !this.#checkedFrom.has(group)) {
+  fetchSeen (group: GroupView, { who, position, end, seemsAtEnd }: FetchSeen): void {
+    if (!this.#checkedFrom.has(group)) {
       this.#checkedFrom.set(group, Math.max(...group.replicas.values().map(({ logEnd }) => logEnd)))
     }
     if (seemsAtEnd && position < end) {

@@ -1,7 +1,6 @@
 /** The shared parts of the security trials: brokers as processes, their metrics, and the command line of an operator. */
 import type { Test } from 'tap'
 import { cpuOfProcess } from '../../support/process-stats.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import type { ClusterStatus } from '../../../src/net/gateway/cluster-status.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { type Output, runHere } from '../../cli/in-process.ts'
@@ -59,9 +58,9 @@ export const securityFlags = ({ paths }: SecurityFolder): string[] => [
   paths.brokerDir
 ]
 
-/** Waits until secured brokers are healthy and have the feature level for users, which a new cluster lacks. */
+/** Waits until secured brokers are healthy. */
 export async function untilSecured (cluster: Cluster, folder: SecurityFolder): Promise<void> {
-  await untilHealthy(cluster, async address => await folder.getJson({ address }, '/cluster/status'), levelFor.security)
+  await untilHealthy(cluster, async address => await folder.getJson({ address }, '/cluster/status'))
 }
 
 /** Waits until every broker reports that all are live, and that every replica is in sync. */

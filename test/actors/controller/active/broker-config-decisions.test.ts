@@ -5,7 +5,6 @@ import { packState, unpackState } from '../../../../src/actors/controller/metada
 import { MetadataState } from '../../../../src/actors/controller/metadata/state.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { NodeId, TopicId } from '../../../../src/base/ids.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { withInherited } from '../../../../src/config/cluster-defaults.ts'
 import { internalConfig, internalTopics } from '../../../../src/protocol/domain/internal-topics.ts'
 import { decideAlterConfigs } from '../../../../src/actors/controller/active/topic-decisions.ts'
@@ -20,11 +19,8 @@ function set (state: MetadataState, broker: string): { errorCode: number, record
   return { errorCode: results[0]!.errorCode, records: records.length }
 }
 
-t.test('a rate is stored only from its feature level, for a known broker, and if it changes', async t => {
+t.test('a rate is stored only for a known broker, and only if it changes', async t => {
   const state = new MetadataState([])
-  state.apply({ kind: 'feature-finalized', level: levelFor.brokerConfig - 1 })
-  t.same(set(state, ''), { errorCode: ErrorCode.INVALID_CONFIG, records: 0 })
-  state.apply({ kind: 'feature-finalized', level: levelFor.brokerConfig })
   t.same(set(state, '7'), { errorCode: ErrorCode.BROKER_ID_NOT_REGISTERED, records: 0 })
   t.same(set(state, ''), { errorCode: ErrorCode.NONE, records: 1 })
   t.same(set(state, ''), { errorCode: ErrorCode.NONE, records: 0 })
@@ -42,9 +38,8 @@ t.test('rates survive a snapshot and a new active controller, but not their brok
 
 type Values = Record<string, string | null>
 
-function clusterWith (config: Record<string, string>, level = levelFor.topicDefaults) {
+function clusterWith (config: Record<string, string>) {
   const state = new MetadataState([])
-  state.apply({ kind: 'feature-finalized', level })
   state.apply({ kind: 'topic-created', name: 'a', id: 'a' as TopicId, partitions: 1, replicas: 1, config })
   const request = (values: Values) => ({
     replace: false,
@@ -65,10 +60,6 @@ function clusterWith (config: Record<string, string>, level = levelFor.topicDefa
 }
 
 const compact = { 'log.cleanup.policy': 'compact' }
-
-t.test('a default arrives before the cluster has its feature level', async t => {
-  t.match(clusterWith({}, levelFor.topicDefaults - 1).alter(compact), /log.cleanup.policy needs feature level 16/)
-})
 
 t.test('a default conflicts with a topic, which gets its own value and then tries to delete it', async t => {
   const { alter, state } = clusterWith({ 'ringmq.delay': 'true' })

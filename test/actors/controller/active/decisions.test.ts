@@ -18,13 +18,13 @@ import {
   decideCreateTopics,
   decideDeleteTopics
 } from '../../../../src/actors/controller/active/topic-decisions.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import { created, founders, member, members, node, registered, registration, topicId } from '../records.ts'
 
 function cluster (count: number, change: (id: number) => Partial<BrokerRegistered> = () => ({})): MetadataState {
   const state = new MetadataState(founders(Math.min(count, 3)))
+  state.apply({ kind: 'feature-finalized', level: 18 })
   for (let id = 1; id <= count; id++) state.apply(registered(id, change(id)))
   return state
 }
@@ -70,10 +70,6 @@ t.test('topics: defaults, what is refused and why, all or none of the rest', asy
     errorMessage: '4 replicas need as many brokers; there are 3'
   })
   t.match(one(topic('a', { config: { 'no.such': '1' } })), { errorCode: ErrorCode.INVALID_CONFIG })
-  t.match(one(topic('a', { replicas: 2, config: { 'min.insync.replicas': '3' } })), {
-    errorCode: ErrorCode.INVALID_CONFIG,
-    errorMessage: /2 replicas/
-  })
   t.match(decide(topic('../a'), topic('b')).records, [{ name: 'b' }], 'one that is refused takes no other with it')
   t.match(one(topic('a', { assignments: [[3, 1], [1, 2]] })), { errorCode: 0, partitions: 2, replicas: 2 })
   t.match(decide(topic('a', { assignments: [[3, 1], [1, 2]] })).records, [{ assignments: [[3, 1], [1, 2]] }])
@@ -280,7 +276,7 @@ t.test('registrations', async t => {
   t.match(own(2, { name: 'broker-3' }), { errorCode: ErrorCode.DUPLICATE_RESOURCE })
   t.match(own(2, { directoryId: 'folder-3' }), { errorCode: ErrorCode.INCONSISTENT_CLUSTER_ID })
   t.match(own(7), { errorCode: ErrorCode.INCONSISTENT_CLUSTER_ID })
-  t.match(own(2, { features: { min: 2, max: 2 } }), { errorCode: ErrorCode.UNSUPPORTED_VERSION })
+  t.match(own(2, { features: { min: 19, max: 19 } }), { errorCode: ErrorCode.UNSUPPORTED_VERSION })
   state.apply(registered(2, { member: member(9), directoryId: 'new' }))
   t.match(
     own(2),
@@ -290,7 +286,9 @@ t.test('registrations', async t => {
   alive = true
   t.match(own(2), { errorCode: ErrorCode.DUPLICATE_RESOURCE }, 'not while the other one runs')
   t.ok(isCurrent(state.brokers.get(node(3)), member(3), registration(3)))
-  for (const change of [{ name: 'x' }, { port: 1 }, { rack: 'a' }, { raftPort: 1 }, { features: { min: 1, max: 2 } }]) {
+  for (
+    const change of [{ name: 'x' }, { port: 1 }, { rack: 'a' }, { raftPort: 1 }, { features: { min: 18, max: 19 } }]
+  ) {
     t.notOk(isCurrent(state.brokers.get(node(3)), member(3), registration(3, change)))
   }
   t.notOk(isCurrent(undefined, member(3), registration(3)))
@@ -299,6 +297,7 @@ t.test('registrations', async t => {
 
 t.test('a founder has its place before it registers, by its folder', async t => {
   const state = new MetadataState(founders(3))
+  state.apply({ kind: 'feature-finalized', level: 18 })
   const context = { state, isReachable: () => false }
   t.match(
     decideRegistration({ kind: 'register-broker', nodeId: node(2), member: member(2), body: registration(2) }, context),
@@ -320,10 +319,10 @@ t.test('a founder has its place before it registers, by its folder', async t => 
   )
 })
 
-t.test('the retention of offsets is registered from its feature level on', async t => {
+t.test('the retention of offsets is registered', async t => {
   const state = cluster(3)
   const context = { state, isReachable: () => true }
-  const body = registration(2, { features: { min: 1, max: levelFor.offsetsRetention } })
+  const body = registration(2)
   const decide = (offsetsRetentionMs?: number) =>
     decideRegistration(
       { kind: 'register-broker', nodeId: node(2), member: member(2), body: { ...body, offsetsRetentionMs } },
@@ -334,33 +333,25 @@ t.test('the retention of offsets is registered from its feature level on', async
     t.equal(decide(ms).record, undefined, 'the broker registers only once')
     return state.brokers.get(node(2))!.offsetsRetentionMs
   }
-  state.apply({ kind: 'feature-finalized', level: levelFor.offsetsRetention - 1 })
-  t.equal(stored(60_000), undefined)
-  state.apply({ kind: 'feature-finalized', level: levelFor.offsetsRetention })
   t.equal(stored(60_000), 60_000)
   t.equal(decideJoin(body, context).record, undefined, 'a repeated join keeps it')
   t.equal(decide(NaN).errorCode, ErrorCode.INVALID_REQUEST)
   t.equal(stored(), undefined)
 })
 
-t.test('listeners are registered from their feature level on', async t => {
+t.test('listeners are registered', async t => {
   const state = cluster(3)
   const context = { state, isReachable: () => true }
   const listeners = [{ name: 'outside', host: 'b2.example', port: 19092, threadPorts: [19093] }]
-  const features = { min: 1, max: levelFor.security }
   const register = (change: object) =>
     decideRegistration(
-      { kind: 'register-broker', nodeId: node(2), member: member(2), body: registration(2, { features, ...change }) },
+      { kind: 'register-broker', nodeId: node(2), member: member(2), body: registration(2, change) },
       context
     )
-  t.notOk('listeners' in register({ listeners }).record!)
-  state.apply(register({ listeners }).record!)
-  t.equal(register({ listeners }).record, undefined, 'the broker does not register again and again')
-  state.apply({ kind: 'feature-finalized', level: levelFor.security })
   state.apply(register({ listeners }).record!)
   t.same(state.brokers.get(node(2))!.listeners, listeners)
   t.equal(register({ listeners }).record, undefined)
-  t.equal(decideJoin(registration(2, { features }), context).record, undefined, 'a repeated join keeps them')
+  t.equal(decideJoin(registration(2), context).record, undefined, 'a repeated join keeps them')
   for (const malformed of [null, 'x', [null], [{ ...listeners[0], port: -1 }], [{ ...listeners[0], threadPorts: 1 }]]) {
     t.equal(register({ listeners: malformed }).errorCode, ErrorCode.INVALID_REQUEST)
   }
@@ -369,7 +360,8 @@ t.test('listeners are registered from their feature level on', async t => {
 })
 
 t.test('the choice of the metadata voters', async t => {
-  const state = cluster(5, id => ({ rack: `rack-${id % 2}` }))
+  // A cluster that such old brokers have founded keeps its surplus voters.
+  const state = cluster(5, id => ({ rack: `rack-${id % 2}`, features: { min: 1, max: 14 } }))
   const away = new Set<number>()
   const group = (voters: number[], outgoing: number[] = []) => metadataGroup({
     state,
@@ -465,15 +457,16 @@ t.test('a node never holds a partition twice, by whichever of its folders', asyn
 
 t.test('a founder that has not come yet counts where a level is asked for, as where one is found', async t => {
   const state = new MetadataState(founders(3))
-  for (const id of [1, 2]) state.apply(registered(id, { features: { min: 1, max: 2 } }))
-  t.equal(commonLevel(state), 1)
-  t.match(decideFeature({ level: 2 }, state), {
+  state.apply({ kind: 'feature-finalized', level: 18 })
+  for (const id of [1, 2]) state.apply(registered(id, { features: { min: 18, max: 19 } }))
+  t.equal(commonLevel(state), 18)
+  t.match(decideFeature({ level: 19 }, state), {
     errorCode: ErrorCode.FEATURE_UPDATE_FAILED,
     errorMessage: /broker 3 has not registered yet/
   })
-  state.apply(registered(3, { features: { min: 1, max: 2 } }))
-  t.equal(commonLevel(state), 2)
-  t.match(decideFeature({ level: 2 }, state), { errorCode: ErrorCode.NONE })
+  state.apply(registered(3, { features: { min: 18, max: 19 } }))
+  t.equal(commonLevel(state), 19)
+  t.match(decideFeature({ level: 19 }, state), { errorCode: ErrorCode.NONE })
 })
 
 t.test('a long request stops placing topics that find no room, but still tries smaller ones', async t => {

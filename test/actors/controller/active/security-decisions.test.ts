@@ -5,7 +5,6 @@ import { Metadata } from '../../../../src/actors/controller/metadata/metadata.ts
 import type { PackedState } from '../../../../src/actors/controller/metadata/snapshot.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { decode, encode } from '../../../../src/base/encoding/msgpack.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import type { SecurityEdit } from '../../../../src/security/edit.ts'
 import { securityLimits } from '../../../../src/security/tables.ts'
 import { aclOf, verifier } from '../../../security/acls.ts'
@@ -16,7 +15,7 @@ import {
 } from '../../../../src/actors/controller/degraded/full-brokers.ts'
 import type { MemberId } from '../../../../src/base/ids.ts'
 
-const { NONE, POLICY_VIOLATION, INVALID_REQUEST, UNSUPPORTED_VERSION } = ErrorCode
+const { NONE, POLICY_VIOLATION, INVALID_REQUEST } = ErrorCode
 const createAcl = (name: unknown): SecurityEdit => ({ kind: 'create-acl', acl: aclOf({ resourceName: String(name) }) })
 const setUser = (name: unknown): SecurityEdit => ({
   kind: 'set-credential',
@@ -32,9 +31,8 @@ const setQuota = (name: unknown): SecurityEdit => ({
   remove: []
 })
 
-function open (level = levelFor.security) {
+function open () {
   const metadata = new Metadata([])
-  metadata.apply({ kind: 'feature-finalized', level })
   const dependencies = { options: { member: 1 }, state: metadata.state, changed: () => {} }
   const fullBrokers = new FullBrokers(dependencies as unknown as FullBrokersDependencies)
   const alter = (...edits: SecurityEdit[]) => {
@@ -44,12 +42,6 @@ function open (level = levelFor.security) {
   }
   return { metadata, alter, fullBrokers }
 }
-
-t.test('below the feature level nothing is stored, and snapshots keep their form', async t => {
-  const { metadata, alter } = open(levelFor.security - 1)
-  t.match(alter(createAcl('a')), { errorCode: UNSUPPORTED_VERSION, errorMessage: /cluster upgrade/ })
-  t.notOk('security' in metadata.snapshot()[1])
-})
 
 t.test('a snapshot restores the tables, and a clone is independent', async t => {
   const { metadata, alter } = open()

@@ -6,7 +6,6 @@ import { decideAlterConfigs } from '../../../../src/actors/controller/active/top
 import type { ConfigChange } from '../../../../src/actors/controller/messages.ts'
 import { MetadataState } from '../../../../src/actors/controller/metadata/state.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
-import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { partitionConfig } from '../../../../src/actors/partition/partition-config.ts'
 import { withInherited } from '../../../../src/config/cluster-defaults.ts'
 import { brokerConfig } from '../../../../src/config/config.ts'
@@ -19,10 +18,9 @@ type Values = Record<string, string | null>
 const on = { 'remote.storage.enable': 'true' }
 const deleting = { 'remote.log.delete.on.disable': 'true' }
 
-function topicWith (config: Record<string, string>, level = levelFor.tiered, lacks?: string) {
+function topicWith (config: Record<string, string>, lacks?: string) {
   const archive = { lacks, defaults: { 'retention.ms': 1000, 'retention.bytes': -1 } }
   const state = new MetadataState([])
-  state.apply({ kind: 'feature-finalized', level })
   state.apply({ kind: 'topic-created', name: 'a', id: 'a' as TopicId, partitions: 1, replicas: 1, config })
   const changesOf = (values: Values): ConfigChange[] =>
     Object.entries(values).map(([name, value]) => ({ name, value, operation: value === null ? 'delete' : 'set' }))
@@ -78,7 +76,7 @@ t.test('local limits stay within the total ones, wherever those come from', asyn
 })
 
 t.test("a local limit may exceed the controller's default if another broker's is longer", async t => {
-  const { state, alter } = topicWith(on, levelFor.agreedRetention)
+  const { state, alter } = topicWith(on)
   state.apply(registered(1, { retention: { retentionMs: 9000, retentionBytes: -1, isSuspended: false } }))
   t.equal(alter({ 'local.retention.ms': '5000' }), null)
   t.match(alter({ 'local.retention.ms': '9001' }), /which is 9000 by default$/)
@@ -86,12 +84,10 @@ t.test("a local limit may exceed the controller's default if another broker's is
 
 t.test('values that had no effect in earlier releases matter only once the topic is tiered', async t => {
   const stored = { 'local.retention.ms': '-1', 'local.retention.bytes': '1', 'remote.log.copy.disable': 'true' }
-  for (const level of [levelFor.tiered - 1, levelFor.tiered]) {
-    const { alter, ofReplica } = topicWith(stored, level)
-    t.equal(alter({ 'retention.ms': '5', 'local.retention.bytes': '2', 'remote.storage.enable': 'false' }), null)
-    t.has(ofReplica(), { archive: undefined, retentionMs: 5, retentionBytes: -1 })
-    t.match(alter(on), level === levelFor.tiered ? /local.retention.bytes must be -2/ : /needs feature level 16/)
-  }
+  const { alter, ofReplica } = topicWith(stored)
+  t.equal(alter({ 'retention.ms': '5', 'local.retention.bytes': '2', 'remote.storage.enable': 'false' }), null)
+  t.has(ofReplica(), { archive: undefined, retentionMs: 5, retentionBytes: -1 })
+  t.match(alter(on), /local.retention.bytes must be -2/)
 })
 
 t.test('compacted and internal topics are refused, in either order and through defaults', async t => {
@@ -108,7 +104,7 @@ t.test('compacted and internal topics are refused, in either order and through d
 })
 
 t.test('a tiered topic can be altered and turned off after the store has been taken away', async t => {
-  const { alter } = topicWith(on, levelFor.tiered, 'a store')
+  const { alter } = topicWith(on, 'a store')
   t.equal(alter({ 'retention.ms': '5' }), null)
   t.equal(alter(deleting, true), null)
   t.equal(alter(on), 'remote.storage.enable needs a store')

@@ -6,7 +6,7 @@ import type { ConnectionOptions } from 'node:tls'
 import { decodeUntrusted } from '../../../../src/base/encoding/msgpack.ts'
 import { errorName } from '../../../../src/protocol/domain/error-code.ts'
 import type { MemberId } from '../../../../src/base/ids.ts'
-import { protocolRange } from '../../../../src/protocol/domain/versions.ts'
+import { featureRange, protocolRange } from '../../../../src/protocol/domain/versions.ts'
 import { FrameKey, headerBytes, helloFrame, packedFrame, Purpose } from '../../../../src/net/peers/frames.ts'
 import { apis } from '../../../../src/protocol/apis.ts'
 import { readResponse } from '../../../../src/protocol/frame.ts'
@@ -70,6 +70,8 @@ export async function kindsFor (target: Target, seed: number): Promise<Kind[]> {
   const peerHello = helloFrame({
     versionMin: protocolRange.min,
     versionMax: protocolRange.max,
+    incarnation: 1,
+    features: featureRange,
     clusterId,
     from: 99 as MemberId,
     nodeName: 'fuzzer',

@@ -19,7 +19,6 @@ class Surroundings {
   readonly denied: string[] = []
   areAclsCurrent = true
   isDiskFull = false
-  featureLevel = 15
 }
 
 export class MemberKit extends LogKit {

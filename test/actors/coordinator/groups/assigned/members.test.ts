@@ -191,19 +191,14 @@ t.test('a pattern follows the topics and the rights of each member', async t => 
   t.same(kit.run(a, b), ['t0 t1', 'other0'])
 })
 
-t.test('a long pattern needs feature level 15, and then works at every coordinator', async t => {
+t.test('a long pattern works at every coordinator', async t => {
   const kit = new MemberKit()
   kit.world.topics = { 'prod.eu-west.team99.x': 1, other: 1 }
-  kit.world.featureLevel = 14
   const pattern = Array.from({ length: 100 }, (_, index) => `(^prod\\.eu-west\\.team${index}\\..*)`).join('|')
   const a = new TestMember(kit, 'a', { topics: [], pattern })
-  t.match(a.peek(), { errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION, errorMessage: /below feature level 15/ })
-  t.same(kit.log.entries, [])
-  kit.world.featureLevel = 15
   t.same(kit.run(a), ['prod.eu-west.team99.x0'])
-  kit.world.featureLevel = 14
   kit.takeOver()
-  t.same(kit.run(a), ['prod.eu-west.team99.x0'], 'even if its metadata lags')
+  t.same(kit.run(a), ['prod.eu-west.team99.x0'])
 })
 
 t.test('the interval of a rebalance grows while responses or commits are slow', async t => {

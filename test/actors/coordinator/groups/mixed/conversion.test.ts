@@ -148,15 +148,11 @@ t.test('a join that fails leaves the classic group alone', async t => {
   t.same([kit.join('modern').errorCode, old.beat(), kit.listed()], [waits, 0, ['g classic Stable']])
 })
 
-t.test('members wait until the feature level is raised, and stay if a new coordinator does not know it', async t => {
+t.test('members of both protocols share a topic, also under a new coordinator', async t => {
   for (const order of [[0, 1], [1, 0]]) {
     const kit = new MixedKit()
     const members = order.map(index => index === 0 ? kit.classic() : new TestMember(kit, 'modern'))
-    kit.world.featureLevel--
-    t.same(kit.shares(...members), [6, 0])
-    kit.world.featureLevel++
     t.same(kit.shares(...members), [3, 3])
-    kit.world.featureLevel--
     kit.world.topics = { t: 8 }
     kit.takeOver()
     t.same(kit.shares(...members), [4, 4])

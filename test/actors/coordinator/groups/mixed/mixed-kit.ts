@@ -5,7 +5,6 @@ import type { GroupConfig } from '../../../../../src/actors/coordinator/groups/g
 import type { Joined, JoinGroup } from '../../../../../src/actors/coordinator/groups/messages.ts'
 import { parseSubscription } from '../../../../../src/actors/coordinator/groups/subscription.ts'
 import type { TopicId } from '../../../../../src/base/ids.ts'
-import { levelFor } from '../../../../../src/protocol/domain/versions.ts'
 import { assignedTopics, assignmentBytes } from '../../../../../src/client/consumer/assignment.ts'
 import { ErrorCode } from '../../../../../src/protocol/domain/error-code.ts'
 import { labels, MemberKit, type TestMember } from '../assigned/member-kit.ts'
@@ -23,7 +22,6 @@ export interface ClassicOptions {
 export class MixedKit extends MemberKit {
   constructor (config: Partial<GroupConfig> = {}) {
     super(config)
-    this.world.featureLevel = levelFor.mixedGroups
     this.world.topics = { t: 6 }
     this.acrossThreads = true
   }
