@@ -157,6 +157,25 @@ t.test('a broker whose log lags behind the floor links to the last release once 
   t.same([node.shutOut, node.partitions.size, node.image?.featureLevel], [[], 1, floor])
 })
 
+t.test('the only peer that could correct an old registration leads on the last release: the broker catches up', async t => {
+  const cluster = oldCluster({ founders: 5 })
+  const node = cluster.node(1)
+  startAndElect(cluster, [1, 2, 3])
+  cluster.stop(1)
+  cluster.elect(2)
+  start(cluster, [4], lastRelease)
+  cluster.advance(longMs)
+  cluster.elect(4)
+  cluster.node(4).reaches = other => other !== node
+  start(cluster, [1])
+  t.same(node.shutOut, [4, 5])
+  cluster.advance(longMs)
+  t.same(node.shutOut, [])
+  cluster.node(4).reaches = () => true
+  cluster.advance(longMs)
+  t.same(node.shutOut, [5], 'the one that is still old')
+})
+
 t.test('an empty broker that was accepted links to all, and then shuts out a member that turns out old', async t => {
   const cluster = oldCluster()
   startAndElect(cluster, [1, 2])
