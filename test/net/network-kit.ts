@@ -7,6 +7,7 @@ import type { ReactorSecurity } from '../../src/broker/security/reactor-security
 import { weightLimits } from '../../src/broker/reactor/thread-budgets.ts'
 import type { Message } from '../../src/base/effect.ts'
 import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
+import { groupsTopic, internalConfig } from '../../src/protocol/domain/internal-topics.ts'
 import { featureRange } from '../../src/protocol/domain/versions.ts'
 import {
   type BrokerImage,
@@ -126,6 +127,8 @@ export class NetworkKit {
      */
     controller?: React
     groups?: React
+    /** The leader of the one partition that holds these groups. */
+    coordinator?: number
     /** In place of {@link linksId}. */
     links?: ActorId
     network?: Partial<KafkaServerOptions>
@@ -150,11 +153,17 @@ export class NetworkKit {
       partitions = 1,
       reader = {},
       cluster = clusterImage([brokerImage(ownNode)]),
-      groups
+      groups,
+      coordinator = ownNode
     } = options
     const images = options.images ??
       Array.from({ length: partitions }, (_, i) => partitionImage({ actor: partitionId + i % partitionActors }))
     const topics = [{ name: topic, id: topicId, config: {}, partitions: images }, ...options.topics ?? []]
+    if (groups !== undefined) {
+      const [id, config] = ['9'.repeat(32) as TopicImage['id'], internalConfig(groupsTopic)]
+      const partition = partitionImage(coordinator === ownNode ? { actor: groupsId } : { leader: coordinator })
+      topics.push({ name: groupsTopic.name, id, config, partitions: [partition] })
+    }
     const controller: Actor = {
       receive: (message, out) => {
         const { kind, replyTo, correlation } = message as AnyMessage

@@ -30,11 +30,13 @@ const { NONE, NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE } = ErrorCode
 
 async function open (
   t: Test,
-  cluster = clusterImage([brokerImage(ownNode)])
-): Promise<{ kit: NetworkKit, client: RawClient, requested: string[] }> {
+  cluster = clusterImage([brokerImage(ownNode)]),
+  coordinator: number = ownNode
+): Promise<{ client: RawClient, requested: string[] }> {
   const requested: string[] = []
   const kit = await NetworkKit.open(t, {
     cluster,
+    coordinator,
     groups: ({ kind, replyTo, correlation }: AnyMessage, out) => {
       requested.push(kind)
       const result = kind === 'heartbeat'
@@ -47,18 +49,19 @@ async function open (
       out.tell(replyTo, { correlation, ...result } as unknown as Message)
     }
   })
-  return { kit, client: await kit.connect(t), requested }
+  return { client: await kit.connect(t), requested }
 }
 
 const beat = async (client: RawClient): Promise<number> =>
   (await client.call(heartbeat, 4, { groupId: 'g', generationId: 1, memberId: 'm' })).errorCode
 
-t.test('the live broker with the lowest number is the one for all groups', async t => {
+t.test("the leader of the groups' partition is named in every version", async t => {
   const { client } = await open(
     t,
     clusterImage([brokerImage(4), brokerImage(3), brokerImage(2, { fenced: true }), brokerImage(5)], {
       self: 4 as never
-    })
+    }),
+    3
   )
   const result = await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['a', 'b'] })
   t.strictSame(
@@ -145,7 +148,7 @@ t.test('nothing is committed only if the group has no offsets in a topic that is
 })
 
 t.test('a failed OffsetFetch has its error at the group and at each partition', async t => {
-  const { client } = await open(t, clusterImage([brokerImage(ownNode), brokerImage(ownNode - 1 as never)]))
+  const { client } = await open(t, clusterImage([brokerImage(ownNode), brokerImage(2)]), 2)
   const topics = [{ name: topic, partitionIndexes: [0, 1] }]
   for (
     const [version, errorCode] of [
@@ -320,7 +323,7 @@ t.test('it asks its own groups', async t => {
 })
 
 t.test('the others send members away, and have no groups', async t => {
-  const { client, requested } = await open(t, clusterImage([brokerImage(ownNode, { fenced: true }), brokerImage(2)]))
+  const { client, requested } = await open(t, clusterImage([brokerImage(ownNode, { fenced: true }), brokerImage(2)]), 2)
   const group = { groupId: 'g', generationId: 1, memberId: 'm' }
   const offsets = [{ name: topic, partitions: [{ index: 0, committedOffset: 1 }] }]
   t.equal(await beat(client), NOT_COORDINATOR)
@@ -372,23 +375,8 @@ t.test('the others send members away, and have no groups', async t => {
   t.strictSame(requested, [])
 })
 
-t.test('when it goes, the next one takes over', async t => {
-  const { kit, client } = await open(t, clusterImage([brokerImage(ownNode), brokerImage(0)]))
-  t.equal(await beat(client), NOT_COORDINATOR)
-  kit.system.tell(
-    networkId,
-    {
-      kind: 'metadata-changed',
-      topics: [],
-      deleted: [],
-      cluster: clusterImage([brokerImage(ownNode), brokerImage(0, { fenced: true })])
-    } as unknown as Message
-  )
-  t.equal(await beat(client), NONE)
-})
-
 t.test('before any broker is known clients are to come again', async t => {
-  const { client } = await open(t, clusterImage([], { self: -1 as never }))
+  const { client } = await open(t, clusterImage([], { self: -1 as never }), -1)
   t.match(await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['a'] }), {
     coordinators: [{ errorCode: COORDINATOR_NOT_AVAILABLE, nodeId: -1 }]
   })
