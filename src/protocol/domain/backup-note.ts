@@ -33,7 +33,7 @@ export interface Noted {
   readonly storeNotes?: readonly StoreNote[] | undefined
 }
 
-/** Returns all notes, oldest first. Older clients, and clusters below feature level 15, set only `lastBackup`. */
+/** Returns all notes, oldest first. Old metadata has only `lastBackup`. */
 export function notesOf ({ lastBackup: last, storeNotes = [] }: Noted): readonly StoreNote[] {
   if (last === undefined || storeNotes.some(({ id }) => id === last.id)) return storeNotes
   return [...storeNotes, { id: last.id, store: '' }]

@@ -176,10 +176,10 @@ export class MetadataState {
   movePlan = new MovePlan()
   /** What each member will hold once all reassignments are complete. */
   loads = new Loads()
-  /** Whether no broker below {@link replayLevels.threeReplicas} has ever been in this cluster. Otherwise its defaults stay. */
+  /** Whether the cluster has never had a broker below `replayLevels.threeReplicas`. Otherwise its defaults stay. */
   replicatesByDefault = false
   /**
-   * Whether the cluster has never had a broker below {@link replayLevels.twoBrokers}, nor three brokers at once. One that
+   * Whether the cluster has never had a broker below `replayLevels.twoBrokers`, nor three brokers at once. One that
    * has had three keeps two replicas, so that a drain does not leave new topics without a copy.
    */
   avoidsTwoReplicas = false

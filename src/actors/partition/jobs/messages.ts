@@ -119,7 +119,7 @@ const claimedJobFields = {
   ttrMs: isCount,
   /** How often the job was reserved, including this time, since it was put or last kicked while buried. */
   attempts: isCount,
-  /** The number of attempts that ended because the TTR expired or the worker was lost. Older leaders omit it. */
+  /** The number of attempts that ended because the TTR expired or the worker was lost. */
   crashes: optional(isCount),
   postponements: optional(isCount),
   key: optional(isText),
@@ -243,7 +243,7 @@ const isTubeCounts = shapeOf({
   delayed: isCount,
   reserved: isCount,
   buried: isCount,
-  /** Each job counts in one state only. Older leaders omit `blocked`, `failed` and `done`. */
+  /** Each job counts in one state only. */
   blocked: optional(isCount),
   failed: optional(isCount),
   done: optional(isCount),
@@ -273,7 +273,7 @@ const isTubeCounts = shapeOf({
   deleted: isCount,
   timeouts: isCount,
   pauses: isCount,
-  /** How many jobs this leader has buried for reaching the tube's `attemptsMax`. Older leaders omit it. */
+  /** How many jobs this leader has buried for reaching the tube's `attemptsMax`. */
   exhausted: optional(isCount),
   /** The part of `deleted` that workers have completed. */
   completed: optional(isCount),

@@ -74,7 +74,6 @@ const isHolderFacts = shapeOf({
 })
 
 /** The fields of every reply to a leader. Only `errorCode` is meaningful unless it is 0. */
-export type ShareStatus = Shape<typeof status>
 const status = {
   /**
    * - FENCED_STATE_EPOCH: the state was opened again, reset or deleted. The leader must drop its copy and open again.
