@@ -4,11 +4,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { startBroker } from '../../src/broker/broker.ts'
-import { listOffsets } from '../../src/protocol/apis/list-offsets.ts'
-import { metadata } from '../../src/protocol/apis/metadata.ts'
-import { writeResponse } from '../../src/protocol/frame.ts'
-import { Writer } from '../../src/protocol/writer.ts'
-import { serve } from '../client/kit.ts'
+import { serveApis } from '../client/kit.ts'
 import { runHere } from './in-process.ts'
 import { ringmq, startRingmq } from './kit.ts'
 
@@ -76,24 +72,13 @@ t.test('messages: text, count, offset, partition, json', async t => {
 
 t.test('consume asks again where a leader has just changed', async t => {
   let requested = 0
-  const address = await serve(t, socket => {
-    socket.on('data', (request: Buffer) => {
-      const writer = new Writer()
-      const correlationId = request.readInt32BE(8)
-      if (request.readInt16BE(4) === metadata.key) {
-        const partitions = [{ errorCode: 0, index: 0, leaderId: 1, replicaNodes: [1], isrNodes: [1] }]
-        writeResponse(writer, metadata, 12, correlationId, {
-          brokers: [{ nodeId: 1, ...address }],
-          topics: [{ errorCode: 0, name: 'demo', partitions }]
-        })
-      } else {
-        const errorCode = requested++ === 0 ? ErrorCode.OFFSET_NOT_AVAILABLE : ErrorCode.NONE
-        writeResponse(writer, listOffsets, 6, correlationId, {
-          topics: [{ name: 'demo', partitions: [{ index: 0, errorCode, offset: 0 }] }]
-        })
-      }
-      for (const part of writer.finish()) socket.write(part)
-    })
+  const address: { host: string, port: number } = await serveApis(t, api => {
+    if (api === 'metadata') {
+      const partitions = [{ errorCode: 0, index: 0, leaderId: 1, replicaNodes: [1], isrNodes: [1] }]
+      return { brokers: [{ nodeId: 1, ...address }], topics: [{ errorCode: 0, name: 'demo', partitions }] }
+    }
+    const errorCode = requested++ === 0 ? ErrorCode.OFFSET_NOT_AVAILABLE : ErrorCode.NONE
+    return { topics: [{ name: 'demo', partitions: [{ index: 0, errorCode, offset: 0 }] }] }
   })
   t.match(await runHere(t, ['consume', '--topic', 'demo', '--broker', `${address.host}:${address.port}`]), {
     code: 0,

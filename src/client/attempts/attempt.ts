@@ -85,7 +85,8 @@ export abstract class Attempt {
   }
 
   #controllerOf (name: SignalName): AbortController {
-    return (this.#controllers ??= {})[name] ??= new AbortController()
+    const controllers = this.#controllers ??= {}
+    return (controllers[name] ??= new AbortController())
   }
 }
 

@@ -522,6 +522,9 @@ function copyName (name: KeyedName | NamedDelay): KeyedName | NamedDelay {
 function keyedNameProblem (name: KeyedName | NamedDelay): RingMQError | undefined {
   const problem = topicProblem(name?.topic)
   if (problem !== undefined || isNamed(name)) return problem ?? keyProblem('delayName', (name as NamedDelay).delayName)
+  if (name.idempotencyKey === undefined) {
+    return new RingMQError('INVALID_ARGUMENT', "pass the message's id, or { topic, idempotencyKey }")
+  }
   return keyProblem('idempotencyKey', name.idempotencyKey) ?? optionalKeyProblem('partitionBy', name.partitionBy)
 }
 

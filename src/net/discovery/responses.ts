@@ -59,7 +59,7 @@ export function readJoinResponse (value: unknown): JoinResponse {
     if (errorCode === ErrorCode.DUPLICATE_RESOURCE) return { kind: 'taken', reason }
     if (errorCode === ErrorCode.BROKER_ID_NOT_REGISTERED) return { kind: 'removed', reason }
     if (errorCode === ErrorCode.UNSUPPORTED_VERSION) {
-      const advice = "run the cluster's version here, or upgrade the cluster first; a new one must have all its founders"
+      const advice = "run the cluster's version here, or upgrade the cluster first; a new one needs all its founders"
       return { kind: 'refused', reason: `${reason}: ${advice}` }
     }
     return { kind: isRetriable(errorCode) ? 'later' : 'refused', reason }

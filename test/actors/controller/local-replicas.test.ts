@@ -158,7 +158,7 @@ t.test('what is placed is told to the links, and what is meant to the partition'
   s.asks(out => s.replicas.placed(placed(1, 0), out))
   t.same(s.told, [
     { to: links, kind: 'raft-groups-changed', placed: [{ group: `${topicId(1)}-0`, actor: 100 }], removed: [] },
-    { to: 100, kind: 'partition-configured', config: {}, featureLevel: 1 },
+    { to: 100, kind: 'partition-configured', config: {} },
     { to: 100, kind: 'partition-assigned', voters: [1, 2], generation: 0, settled: true, certain: true },
     { to: 100, kind: 'announce-leader' }
   ])

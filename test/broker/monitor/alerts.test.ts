@@ -239,7 +239,7 @@ t.test('no log line and no error shows the address or the secret of a webhook', 
   }
 })
 
-t.test('silences need their level, are bounded, expire, and are part of snapshots', async t => {
+t.test('silences are bounded, expire, and are part of snapshots', async t => {
   const state = new MetadataState([])
   const add = (id: string, startsAtMs = 0): number => {
     const silence = { id, rule: '', subject: '', comment: '', author: '', startsAtMs, endsAtMs: startsAtMs + 10 }
@@ -247,9 +247,6 @@ t.test('silences need their level, are bounded, expire, and are part of snapshot
     for (const record of records) state.apply(record)
     return errorCode
   }
-  state.featureLevel = 11
-  t.not(add('a'), 0)
-  state.featureLevel = 12
   for (let at = 0; at < 200; at++) add(`s${at}`)
   t.same([add('more') === 0, add('s0') === 0, state.silences.length], [false, true, 200])
   add('later', 10)

@@ -116,7 +116,7 @@ async function nameIn (
   const found = await userTopic(context, topic)
   if (id.startsWith('name:')) return { topic, delayName: id.slice('name:'.length) }
   const place = parseMessageId(id)
-  if (place === undefined) throw invalid('path.id: expected an id such as 4f1c22ab-0-17, or name: and a name')
+  if (place === undefined) throw invalid('path.id: expected an id such as 4f1c22ab-0-17, or name:NAME')
   if (!found.id.startsWith(place.topicPrefix)) {
     throw notFound(`message ${id} belongs to another topic, or to a deleted one`)
   }

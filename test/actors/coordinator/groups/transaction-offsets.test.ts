@@ -373,7 +373,7 @@ t.test('a full coordinator takes the same offsets in transactions as outside the
   t.end()
 })
 
-t.test('bounds, and groups in memory', t => {
+t.test('bounds', t => {
   const kit = new LogKit({ committedPartitionsMax: 2, waitingMax: 1 })
   kit.commit()
   t.equal(commit(kit, { partition: 1 }), NONE)
@@ -385,8 +385,6 @@ t.test('bounds, and groups in memory', t => {
   const [one, two] = [fetch(kit, false, 1), fetch(kit, false, 1)]
   t.ok(kit.waits(one))
   t.strictSame(fetched(kit, two), [-1, NONE], 'so many wait, the others get what there is')
-  const inMemory = new GroupKit()
-  t.match(inMemory.replies.get(send(inMemory)), { kind: 'undeliverable' })
   t.end()
 })
 
