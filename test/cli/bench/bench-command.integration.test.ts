@@ -124,7 +124,7 @@ t.test('a connection that is cut during the run is named in words', async t => {
 t.test('what cannot be measured is refused in words', async t => {
   for (
     const [line, problem] of [
-      ['produce --threads 0', '--client-threads: "0" is not allowed; allowed: a whole number from 1 to 64'],
+      ['produce --client-threads 0', '--client-threads: "0" is not allowed; allowed: a whole number from 1 to 64'],
       ['produce --duration 5', '--duration: "5" is not allowed; allowed: a duration such as 30m, 1h or PT1H'],
       ['produce --compare []', '--compare: "[]" is not allowed; allowed: HOST:PORT'],
       ['jobs --jobs-port none', '--jobs-port: "none" is not allowed; allowed: a whole number from 1 to 65535'],

@@ -1,7 +1,7 @@
 /** Pauses, seeks and rejoins neither reset a message's attempts nor use them up. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import type { ConsumedMessage, GroupConsumer, RetryingConsumerOptions } from '../../../src/index.ts'
+import type { ConsumedMessage, Consumer, GroupConsumer, RetryingConsumerOptions } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { Stage } from '../share/kit.ts'
@@ -28,7 +28,7 @@ function start (
     ? client.transactionalConsumer(options)
     : client.consumer(options)
   const ended = way === 'run'
-    ? consumer.forEach(((messages: ConsumedMessage[]) => messages.forEach(work)) as never)
+    ? (consumer as Consumer).run(messages => messages.forEach(work))
     : consumer.forEach(work)
   ended.catch(() => {})
   return [consumer, ended]

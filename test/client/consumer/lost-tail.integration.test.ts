@@ -217,7 +217,7 @@ for (const kind of ['consumer', 'retryingConsumer'] as const) {
   const run = (consumer: any, handle: (message: any, context: any) => unknown): Promise<void> =>
     kind === 'consumer'
       ? consumer.forEach(handle, { concurrency: 4, orderBy: 'key' })
-      : consumer.run(handle, { concurrency: 4 })
+      : consumer.forEach(handle, { concurrency: 4 })
 
   t.test(`a ${kind} that closes on the report of a loss still commits its return`, async t => {
     const { client, raw } = await openNumbers(t)

@@ -284,7 +284,7 @@ t.test('what others send is looked at before it is believed', t => {
     readJoinResponse({ ...response, errorCode, errorMessage, nodeId: -1, member: 0, clusterId: '' })
   t.same(problem(ErrorCode.NOT_CONTROLLER, null), { kind: 'later', reason: 'NOT_CONTROLLER' })
   t.same(problem(ErrorCode.DUPLICATE_RESOURCE, 'in use'), { kind: 'taken', reason: 'in use' })
-  t.same(problem(ErrorCode.UNSUPPORTED_VERSION, 'old'), { kind: 'refused', reason: 'old' })
+  t.match(problem(ErrorCode.UNSUPPORTED_VERSION, 'old'), { kind: 'refused', reason: /^old: .*upgrade the cluster/ })
   const request = {
     name: 'n',
     directoryId: 'd',

@@ -69,7 +69,8 @@ const printed = [
   'docs/operations/replay.md',
   'docs/operations/tiered-storage.md',
   'docs/operations/troubleshooting.md',
-  'docs/operations/troubleshooting.md#disk-full'
+  'docs/operations/troubleshooting.md#disk-full',
+  'docs/operations/upgrade.md'
 ]
 
 t.test('every page and anchor that a release prints is still there', async t => {
