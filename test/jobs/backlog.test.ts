@@ -144,9 +144,9 @@ t.test('a task reports a reservation that has expired while its outcome waited f
   const task: Task<number> = new Task(queue, {
     topic: 'a',
     onError: error => errors.push(error),
-    handler: (_, { cutoff }) => {
+    handler: () => {
       storage.extend = () => Promise.reject(new RingMQError('UNAVAILABLE', 'an outage', { canRetry: true }))
-      storage.gate = once(cutoff, 'abort').then(() => {})
+      storage.gate = sleep(1500)
       queue.put('b', '')
       stopping.resolve(task.close())
     }

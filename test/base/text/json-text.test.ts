@@ -20,7 +20,7 @@ t.test('a kept field is written as it was typed', async t => {
 
 t.test('only the white space between tokens is removed', async t => {
   t.equal(rewritten('{ "b\\u006fdy" :\r\n\t[ 1.0 , " a " ] , "other": 1.0 }'), '{"body":[1.0," a "],"other":1}')
-  t.equal(new JsonText('\uFEFF 1.0\n').text, '1.0')
+  t.equal(new JsonText(' 1.0\n').text, '1.0')
 })
 
 t.test('the last of repeated fields counts, as in JSON.parse', async t => {

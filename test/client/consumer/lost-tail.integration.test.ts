@@ -3,6 +3,9 @@ import { setTimeout } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { FinishedOffsets } from '../../../src/client/consumer/finished-offsets.ts'
+import { MessageAttempt } from '../../../src/client/attempts/message-attempt.ts'
+import { PartitionHandlers } from '../../../src/client/consumer/partition-handlers.ts'
+import { watchInterruptions } from '../attempts/interruptions.ts'
 import { GroupMember } from '../../../src/client/consumer/group-member.ts'
 import { RingMQError } from '../../../src/client/errors/error.ts'
 import { FetchSession } from '../../../src/client/reader/fetch-session.ts'
@@ -213,11 +216,13 @@ t.test('a batch that is running during a loss does not undo the return to the st
   t.same(committed[1], [0])
 })
 
+const interruptionOf = watchInterruptions(t, { MessageAttempt, PartitionHandlers })
+
 for (const kind of ['consumer', 'retryingConsumer'] as const) {
   const run = (consumer: any, handle: (message: any, context: any) => unknown): Promise<void> =>
     kind === 'consumer'
       ? consumer.forEach(handle, { concurrency: 4, orderBy: 'key' })
-      : consumer.forEach(handle, { concurrency: 4 })
+      : consumer.forEach((message: object) => handle(message, { signal: interruptionOf(message) }), { concurrency: 4 })
 
   t.test(`a ${kind} that closes on the report of a loss still commits its return`, async t => {
     const { client, raw } = await openNumbers(t)

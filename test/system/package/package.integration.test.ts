@@ -198,7 +198,6 @@ await startBroker({ dataDirectory: 'x' })
 
 const delayed = new RingMQ({ brokers: ['127.0.0.1:9092'] }).delayedProducer()
 const message: ProduceMessage = { topic: 'orders', value: 'x', headers: { source: 'web' } }
-export const source: string | Uint8Array | null | undefined = message.headers?.source
 await delayed.produceDelayed({ ...message, headers: { via: ['a', 'b'] } }, 1)
 const levels: readonly DelayLevel[] = [1, 18, '5s', '2h']
 export const ids: Array<{ id: string }> = await Promise.all(levels.map(level => delayed.produceDelayed(message, level)))

@@ -18,11 +18,13 @@ const doubtful = {
   fenced: clusterImage([brokerImage(1, { fenced: true }), brokerImage(2)]),
   unfit: clusterImage([brokerImage(1, { unfit: 'disk' }), brokerImage(2)])
 }
+/** With a coordinator, FindCoordinator does not wait for the creation of its topic. */
+const groups = (): void => {}
 const lastOne = clusterImage([brokerImage(1), brokerImage(2, { fenced: true })], { isBehind: true })
 
 for (const [state, cluster] of Object.entries(doubtful)) {
   t.test(`a broker that is ${state} closes the connections of clients that keep asking`, async t => {
-    const kit = await NetworkKit.open(t, { cluster })
+    const kit = await NetworkKit.open(t, { cluster, groups })
     const [forLeaders, forCoordinator, sdk] = [await kit.connect(t), await kit.connect(t), await kit.connect(t)]
     const withoutChoice = await (await NetworkKit.open(t, { cluster: lastOne })).connect(t)
     const askKept = () =>
@@ -53,7 +55,8 @@ for (const [state, cluster] of Object.entries(doubtful)) {
 t.test('a broker whose peers refuse connections keeps its clients longer, but not for ever', async t => {
   const { member } = brokerImage(2)
   const outages = new Map<MemberId, Outage>([[member, 'absent']])
-  const client = await (await NetworkKit.open(t, { cluster: doubtful.behind, network: { outages } })).connect(t)
+  const kit = await NetworkKit.open(t, { cluster: doubtful.behind, groups, network: { outages } })
+  const client = await kit.connect(t)
   const findGroup = () => client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['g'] })
   for (let count = 0; count < 5; count++) {
     await sleep(300).then(findGroup)
@@ -63,7 +66,7 @@ t.test('a broker whose peers refuse connections keeps its clients longer, but no
 })
 
 t.test('librdkafka loses its connection only over a coordinator, and a client that retries slowly loses it too', async t => {
-  const kit = await NetworkKit.open(t, { cluster: doubtful.behind })
+  const kit = await NetworkKit.open(t, { cluster: doubtful.behind, groups })
   const [kcat, seldom] = [await kit.connect(t), await kit.connect(t)]
   await kcat.call(apiVersions, 3, { clientSoftwareName: 'librdkafka', clientSoftwareVersion: '2.0.2' })
   await seldom.call(metadata, 12, { topics: [] })
