@@ -79,11 +79,14 @@ t.test('a broker of 0.6.0', { skip: tooOld.withoutRelease }, async t => {
   await using broker = await start({ dataDir: t.testdir(), port: 0, threads: 1, loggingLevel: 'fatal' })
   await using client = new RingMQ({ brokers: broker.address, timeout: '5s' })
   const message = `${broker.address} supports only 17: upgrade the brokers to 0.7.0 or later first`
-  const [{ code, stderr }] = await Promise.all([
+  // The command takes over stdout, and would swallow the line of an assertion that ended meanwhile.
+  const [{ code, stderr }, sendError, putError] = await Promise.all([
     runHere(t, ['topic', 'create', 'a', '--timeout', '5s', '--broker', broker.address]),
-    t.rejects(client.producer().send({ topic: 'orders', value: 'a' }), { code: 'UNSUPPORTED_VERSION', message }),
-    t.rejects(client.jobs().put('mails', 'a'), { message })
+    client.producer().send({ topic: 'orders', value: 'a' }).catch(error => error),
+    client.jobs().put('mails', 'a').catch(error => error)
   ])
+  t.match(sendError, { code: 'UNSUPPORTED_VERSION', message })
+  t.match(putError, { message })
   t.equal(code, 7)
   t.match(stderr, message)
 })
