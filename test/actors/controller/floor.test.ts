@@ -174,6 +174,8 @@ t.test('the only peer that could correct an old registration leads on the last r
   cluster.node(4).reaches = () => true
   cluster.advance(longMs)
   t.same(node.shutOut, [5], 'the one that is still old')
+  cluster.depose()
+  t.same(node.shutOut, [5], 'also during a later election')
 })
 
 t.test('an empty broker that was accepted links to all, and then shuts out a member that turns out old', async t => {
