@@ -2,6 +2,7 @@
 import t from 'tap'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { groupsTopic } from '../../../src/protocol/domain/internal-topics.ts'
+import { featureRange } from '../../../src/protocol/domain/versions.ts'
 import type { TopicId } from '../../../src/base/ids.ts'
 import { clientId, groupsId } from './broker-node.ts'
 import { Cluster, shown, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
@@ -22,7 +23,7 @@ function created (cluster: Cluster, node: BrokerNode, request: Record<string, un
 t.test('founders register, and all brokers know all', async t => {
   const cluster = Cluster.ready()
   for (const node of cluster.nodes) {
-    t.match(node.image, { controller: 1, self: node.nodeId, featureLevel: 18 })
+    t.match(node.image, { controller: 1, self: node.nodeId, featureLevel: featureRange.max })
     t.same(node.image!.brokers.map(({ nodeId, member, name, host, fenced }) => [nodeId, member, name, host, fenced]), [
       [1, 1, 'broker-1', 'host-1', false],
       [2, 2, 'broker-2', 'host-2', false],
@@ -594,7 +595,7 @@ t.test('the active controller tells how the cluster is', async t => {
     leaderless: 0,
     underReplicated: 1,
     reassigning: 0,
-    featureLevel: 18
+    featureLevel: featureRange.max
   })
   t.same(described.voters.map(({ nodeId, directoryId }: AnyMessage) => [nodeId, directoryId]), [
     [1, 'folder-1'],

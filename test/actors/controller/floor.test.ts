@@ -9,7 +9,7 @@ import { LogEntries } from '../../../src/replication/replica/log-entries.ts'
 import { type AnyMessage, BrokerNode, Cluster, type ClusterOptions } from './cluster-kit.ts'
 import { batchOf, created, members, registration, topicId } from './records.ts'
 
-const floor = featureRange.min
+const { min: floor, max: highest } = featureRange
 /** This version's controller plays the other releases too, which differ in the levels that they register. */
 const old = { features: { min: 1, max: floor - 1 } }
 const lastRelease = { features: { min: 1, max: floor } }
@@ -84,22 +84,31 @@ t.test('two of three are upgraded: the first record is the raise, and the third 
   }
   start(cluster, [3])
   cluster.advance(longMs)
-  for (const node of cluster.nodes) t.same([node.image?.featureLevel, node.shutOut], [floor, []])
+  for (const node of cluster.nodes) t.same([node.image?.featureLevel, node.shutOut], [highest, []])
 })
 
-t.test('a new cluster starts at the floor, and creates topics with three replicas in its first moments', async t => {
+t.test('a new cluster starts at the highest level, and its first topics have three replicas', async t => {
   const cluster = new Cluster()
   const node = cluster.node(1)
   for (const { member } of cluster.nodes.slice(1)) node.feed({ kind: 'member-status', member, up: true })
   cluster.carries = from => from === node
   cluster.elect(1)
-  t.same(logOf(node)[0], raise)
+  t.same(logOf(node)[0], { ...raise, level: highest })
   for (const name of ['a', 'b', 'c']) node.ask(creation(name, 3))
   cluster.settle()
   t.same(logOf(node).flatMap(record => record.kind === 'topic-created' ? [record.replicas] : []), [3, 3, 3])
   cluster.carries = () => true
   cluster.advance(longMs)
   for (const one of cluster.nodes) t.same([one.partitions.size, one.shutOut, adviceOf(one)], [3, [], []])
+})
+
+t.test('a cluster that is restored from an old backup rises to the highest level before a founder registers', async t => {
+  const cluster = new Cluster()
+  for (const { entries: { machine } } of cluster.nodes) {
+    for (const record of [{ ...raise, level: floor - 1 }, created(7, [[1]])]) machine.apply(record as MetadataRecord)
+  }
+  cluster.elect(1)
+  t.same(logOf(cluster.node(1))[0], { ...raise, level: highest })
 })
 
 t.test('the only voter of two brokers is upgraded alone, and raises nothing until the other has come', async t => {
@@ -112,7 +121,7 @@ t.test('the only voter of two brokers is upgraded alone, and raises nothing unti
   start(cluster, [2])
   cluster.advance(longMs)
   t.same(logOf(node)[log.length], raise)
-  for (const one of cluster.nodes) t.same([one.partitions.size, one.image?.featureLevel], [1, floor])
+  for (const one of cluster.nodes) t.same([one.partitions.size, one.image?.featureLevel], [1, highest])
 })
 
 /** Upgrades two of three brokers, and starts the first again knowing only of the commits before the upgrade. */
@@ -201,19 +210,19 @@ t.test('a single broker with an old folder and a full disk waits, says so, and r
   node.replica.log.rejection = undefined
   node.feed({ kind: 'raft-tick' })
   cluster.settle()
-  t.same([node.partitions.size, node.image?.featureLevel], [1, floor])
+  t.same([node.partitions.size, node.image?.featureLevel], [1, highest])
 })
 
 t.test('a single broker at the floor serves with a full disk, and rises further once there is space', async t => {
-  const cluster = Cluster.ready({ founders: 1, alone: true })
+  const cluster = Cluster.ready({ founders: 1, alone: true, change: () => lastRelease })
   const node = cluster.node(1)
   cluster.stop(1)
   node.replica.log.rejection = 'full'
-  startAndElect(cluster, [1], { features: { min: floor, max: floor + 1 } })
+  startAndElect(cluster, [1])
   t.equal(node.image?.featureLevel, floor)
   node.replica.log.rejection = undefined
   cluster.elect(1)
-  t.equal(node.image?.featureLevel, floor + 1)
+  t.equal(node.image?.featureLevel, highest)
 })
 
 t.test('a broker was stopped while its groups moved into __consumer_offsets: the topic is reopened', async t => {

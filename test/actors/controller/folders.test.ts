@@ -5,7 +5,6 @@ import t from 'tap'
 import { unheardBeatsMin } from '../../../src/actors/controller/duplicate-brokers.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { MemberId, TopicId } from '../../../src/base/ids.ts'
-import { featureRange } from '../../../src/protocol/domain/versions.ts'
 import { Cluster, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 import { registration } from './records.ts'
 
@@ -208,11 +207,8 @@ const admit = (cluster: Cluster, fields: object = {}): AnyMessage =>
   requested(cluster, 1, { kind: 'admit-broker', nodeId: -1, name: 'broker-3', validateOnly: false, ...fields })
 
 /** Every change leads to a snapshot, so a restart loads the removal from one. */
-function withRemovedBroker (levelOfThird: number = featureRange.max): Cluster {
-  const cluster = Cluster.ready({
-    change: id => ({ features: { min: 1, max: id === 3 ? levelOfThird : featureRange.max } }),
-    compaction: { changesMax: 1, overhead: 1000 }
-  })
+function withRemovedBroker (version = {}): Cluster {
+  const cluster = Cluster.ready({ change: () => version, compaction: { changesMax: 1, overhead: 1000 } })
   cluster.stop(3)
   cluster.advance(7000)
   requested(cluster, 1, { kind: 'remove-broker', nodeId: 3 })
@@ -254,7 +250,15 @@ t.test('an empty folder takes the place of a removed one, which cannot displace 
 })
 
 t.test('a broker that was removed before the upgrade stays out too', async t => {
-  t.match(join(withRemovedBroker(13), 3), { errorMessage: removal })
+  const cluster = withRemovedBroker({ features: { min: 1, max: 13 } })
+  for (const id of [1, 2]) {
+    cluster.stop(id)
+    cluster.node(id).change = {}
+    cluster.restart(id)
+  }
+  cluster.elect(1)
+  cluster.advance(3000)
+  t.match(join(cluster, 3), { errorMessage: removal })
 })
 
 t.test('a running broker asks after a long absence, and stops if it was removed', async t => {

@@ -86,9 +86,9 @@ t.test('input from another broker is validated first', async t => {
   ]) {
     t.match(requested(cluster, 1, { kind: 'join', body }), { errorCode: ErrorCode.INVALID_REQUEST })
   }
-  t.match(join(cluster, 4, { features: { min: 19, max: 20 } }), {
+  t.match(join(cluster, 4, { features: { min: 20, max: 21 } }), {
     errorCode: ErrorCode.UNSUPPORTED_VERSION,
-    errorMessage: /feature levels 19 to 20/
+    errorMessage: /feature levels 20 to 21/
   })
 })
 
@@ -572,18 +572,19 @@ t.test('a broker that nobody can stand in for stops all the same', async t => {
 })
 
 t.test('the feature level rises when all brokers can do more, and never falls', async t => {
-  const cluster = Cluster.ready({ change: id => ({ features: { min: 18, max: id === 3 ? 19 : 20 } }) })
+  const cluster = Cluster.ready({ change: id => ({ features: { min: 18, max: id === 1 ? 19 : 20 } }) })
   cluster.advance(2000)
   for (const node of cluster.nodes) t.equal(node.image!.featureLevel, 19)
   const finalize = (level: number, validateOnly = false): AnyMessage =>
     requested(cluster, 2, { kind: 'finalize-feature', level, validateOnly })
-  t.match(finalize(20), { errorCode: ErrorCode.FEATURE_UPDATE_FAILED, level: 19, errorMessage: /broker-3/ })
+  t.match(finalize(20), { errorCode: ErrorCode.FEATURE_UPDATE_FAILED, level: 19, errorMessage: /broker-1/ })
   t.match(finalize(18), { errorCode: ErrorCode.INVALID_UPDATE_VERSION })
   t.match(finalize(19), { errorCode: 0, level: 19 })
   t.match(join(cluster, 4, { features: { min: 18, max: 18 } }), { errorCode: ErrorCode.UNSUPPORTED_VERSION })
-  cluster.stop(3)
-  cluster.node(3).change = { features: { min: 18, max: 20 } }
-  cluster.restart(3)
+  cluster.stop(1)
+  cluster.node(1).change = { features: { min: 18, max: 20 } }
+  cluster.restart(1)
+  cluster.elect(2)
   cluster.advance(3000)
   for (const node of cluster.nodes) t.equal(node.image!.featureLevel, 20)
 })

@@ -16,9 +16,9 @@ registerHooks({
     const loaded = nextLoad(url, context)
     if (url !== versions) return loaded
     let raised = 0
-    const source = String(loaded.source).replaceAll(/\bmax: (\d+)/g, (_, max: string) => {
+    const source = String(loaded.source).replaceAll(/\bmax: (\w+)/g, (_, max: string) => {
       raised++
-      return `max: ${Number(max) + 1}`
+      return `max: ${max} + 1`
     })
     if (raised !== ranges) throw new Error(`${versions} has ${raised} ranges of versions where ${ranges} were expected`)
     return { ...loaded, source }

@@ -287,7 +287,7 @@ t.test('registrations', async t => {
   t.match(own(2), { errorCode: ErrorCode.DUPLICATE_RESOURCE }, 'not while the other one runs')
   t.ok(isCurrent(state.brokers.get(node(3)), member(3), registration(3)))
   for (
-    const change of [{ name: 'x' }, { port: 1 }, { rack: 'a' }, { raftPort: 1 }, { features: { min: 18, max: 19 } }]
+    const change of [{ name: 'x' }, { port: 1 }, { rack: 'a' }, { raftPort: 1 }, { features: { min: 18, max: 18 } }]
   ) {
     t.notOk(isCurrent(state.brokers.get(node(3)), member(3), registration(3, change)))
   }
