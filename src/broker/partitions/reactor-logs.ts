@@ -8,13 +8,13 @@ import { metadataTopicId } from '../../actors/controller/options.ts'
 import { assert } from '../../base/assert.ts'
 import { isPlainId } from '../../base/plain-name.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { Offset } from '../../base/ids.ts'
+import type { Offset, Term } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { BlockPool, type PoolLimits } from '../../storage/log/writing/block-pool.ts'
 import { type Borrow, borrowingDisk } from '../../storage/disk/borrowing-disk.ts'
 import { type Disk, isDiskFull } from '../../storage/disk/disk.ts'
-import { readVotedGroups } from '../../storage/disk/hard-state-store.ts'
+import { type HardState, readVotedGroups } from '../../storage/disk/hard-state-store.ts'
 import type { ThreadJournals } from '../../storage/log/journal/thread-journals.ts'
 import { Log, type LogConfig, spaceBytesMin } from '../../storage/log/log.ts'
 import { restartName } from '../../storage/log/recovery/log-restart.ts'
@@ -67,7 +67,7 @@ export class ReactorLogs {
   /** The folders of logs whose sync has failed, where that failure could not be recorded on disk. */
   readonly #unmarked = new Set<string>()
   /** The Raft groups for which this broker has a vote on disk, cached from the first read. */
-  #voted: Promise<ReadonlySet<string>> | undefined
+  #voted: Promise<ReadonlyMap<string, HardState>> | undefined
 
   constructor (options: ReactorLogsOptions) {
     this.#options = options
@@ -118,6 +118,10 @@ export class ReactorLogs {
       onLoss: async loss => {
         if (loss !== undefined) logger.error({ topic, partition, ...loss }, 'the log has lost records')
         await markers.write('maybe')
+      },
+      savedTerm: async wanted => {
+        const cached = await this.#savedTerm(name.group, true)
+        return cached !== undefined && cached >= wanted ? cached : await this.#savedTerm(name.group, false)
       },
       keptFrom: () => state.keptFrom,
       ...onExpired === undefined ? {} : { onExpired },
@@ -187,14 +191,18 @@ export class ReactorLogs {
    * @param fresh  whether the partition has not run before in this process
    */
   async isLost (topicId: string, partition: number, fresh: boolean): Promise<boolean> {
-    if (await this.exists(topicId, partition)) return false
-    // The file of Raft votes is cached, so that a new topic's thousands of partitions need only one read. A restarted
-    // partition may have voted since then, so it reads the file again.
-    if (!fresh) this.#voted = undefined
+    // A restarted partition may have voted since the file was read.
+    return !await this.exists(topicId, partition) &&
+      await this.#savedTerm(`${topicId}-${partition}`, fresh) !== undefined
+  }
+
+  /** The file of Raft votes is cached, so that thousands of partitions need only one read. */
+  async #savedTerm (group: string, mayBeOutdated: boolean): Promise<Term | undefined> {
+    if (!mayBeOutdated) this.#voted = undefined
     this.#voted ??= readVotedGroups(this.#options.disk, join(this.#options.dataDir, 'meta'))
     const voted = this.#voted
     try {
-      return (await voted).has(`${topicId}-${partition}`)
+      return (await voted).get(group)?.term
     } catch (error) {
       if (this.#voted === voted) this.#voted = undefined
       throw error

@@ -84,11 +84,11 @@ function isNewer ({ term }: HardState, known: HardState | undefined): boolean {
   return known === undefined || term > known.term || (term === known.term && known.vote <= 0)
 }
 
-/** Returns the Raft groups that have a term and vote saved in `folder`. The file may be written to meanwhile. */
-export async function readVotedGroups (disk: Disk, folder: string): Promise<ReadonlySet<string>> {
+/** Returns the term and vote of each Raft group that has saved any in `folder`. The file may be written meanwhile. */
+export async function readVotedGroups (disk: Disk, folder: string): Promise<ReadonlyMap<string, HardState>> {
   const states = new Map<string, HardState>()
   decodeEntries(await readWhole(disk, join(folder, 'hard-state')) ?? new Uint8Array(0), states)
-  return new Set(states.keys())
+  return states
 }
 
 export class HardStateStore {

@@ -79,7 +79,7 @@ t.test('no damaged byte costs a vote', async t => {
 t.test('a destroyed range hides no later vote, and the next save removes it', async t => {
   const { disk, store, terms } = await reopened(bytes => bytes.fill(0, 0, bytes.length / 2))
   t.same(terms, [3, undefined, 4])
-  t.same([...await readVotedGroups(disk, '/meta')], ['a', 'c'])
+  t.same([...(await readVotedGroups(disk, '/meta')).keys()], ['a', 'c'])
   t.ok(store.damagedBytes > 0)
   await vote(store, 'b', 5)
   const again = await HardStateStore.open(disk.crash(), '/meta')

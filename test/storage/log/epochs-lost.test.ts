@@ -144,6 +144,13 @@ t.test('older batches come where a segment was cut at its beginning, and it stop
   }
 })
 
+/** Writes a list as version 0.1 could leave it. That version's checkpoints end before the checksum at byte 124. */
+async function writeOldList (disk: FaultyDisk, entries: readonly number[][]): Promise<void> {
+  const list = new LeaderEpochs(entries.map(([term, first]) => ({ term: term as Term, start: first as Offset })))
+  await writeChecked(disk, path, epochsFormatVersion, list.encode())
+  for (const slot of [0, 512]) disk.overwrite(`${directory}/checkpoint`, slot + 116, new Uint8Array(512 - 116))
+}
+
 t.test('a list that an earlier version left wrong is made right from the batches', async t => {
   const real = [2, 2, 3, 3, 3, 3, 5, 5, 5]
   const config = { segmentBytesMax: 2 * batchOf(1, 40).length }
@@ -168,8 +175,7 @@ t.test('a list that an earlier version left wrong is made right from the batches
         await host.waitFor('none')
       }
       const left = stop === 'kill' ? disk.kill() : disk
-      const list = new LeaderEpochs(wrong.map(([term, first]) => ({ term: term as Term, start: first as Offset })))
-      await writeChecked(left, path, epochsFormatVersion, list.encode())
+      await writeOldList(left, wrong)
       const again = await LogHost.open({ directory, disk: left, config, bootId: 'a' })
       t.strictSame(termsIn(again.log), real.slice(start), `${JSON.stringify(wrong)} from ${start}, ${stop}`)
       t.equal(again.log.termAt(start - 1 as Offset), before, 'of what nobody can tell any more it says nothing')
@@ -202,15 +208,14 @@ t.test('a term that is missing in the list begins where its first batch is, also
     [[1, 0], [2, 3], [4, 8], [5, 16]]
   ]) {
     const disk = await closedLog()
-    const list = new LeaderEpochs(wrong.map(([term, first]) => ({ term: term as Term, start: first as Offset })))
-    await writeChecked(disk, path, epochsFormatVersion, list.encode())
+    await writeOldList(disk, wrong)
     const { log } = await LogHost.open({ directory, disk, config: fourEach, bootId: 'a' })
     t.strictSame(termsIn(log), longer, JSON.stringify(wrong))
   }
 })
 
 t.test('a batch whose term is damaged, which no checksum shows, leaves the list as it is', async t => {
-  for (const base of [0, 4, 12, 16]) {
+  for (const base of [0, 4, 12, 16, 20]) {
     for (const bit of [1, 6]) {
       const disk = await closedLog()
       const name = segmentPath(directory, base as Offset, 'log')
@@ -238,7 +243,7 @@ t.test('a start does not read the whole log because removed segments are still t
   const trimmed = new LeaderEpochs()
   for (const [offset, term] of longer.entries()) trimmed.assign(term as Term, offset as Offset)
   trimmed.advanceStart(12 as Offset)
-  await writeChecked(left, path, epochsFormatVersion, trimmed.encode())
+  await writeOldList(left, trimmed.entries.map(({ term, start }) => [term, start]))
   const read = new Set<string>()
   left.fault = (operation, file) => {
     if (operation === 'read') read.add(file)

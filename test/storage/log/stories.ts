@@ -488,6 +488,8 @@ const damage: Story = async story => {
     ['the terms are wrong', 'always', 16, true, async () => {
       const wrong = new LeaderEpochs([{ term: 1 as Term, start: at(0) }, { term: 2 as Term, start: at(4) }])
       await writeChecked(story.disk, epochsPath(directory), epochsFormatVersion, wrong.encode())
+      // Only version 0.1 left wrong lists, and its checkpoints have no checksum there.
+      for (const slot of [0, 512]) story.disk.flip(`${directory}/checkpoint`, slot + 124)
     }],
     ['a sync has failed', 'os', 8, false, () => mark(0)],
     ['a sync of 17 batches has failed', 'os', 12, false, () => mark(17)]

@@ -15,7 +15,7 @@ import { LogFiles } from '../log-files.ts'
 import type { OnLoss } from './log-loss.ts'
 import { finishRestart, restartName, type VisibleStartIn } from './log-restart.ts'
 import { StateSnapshots } from './state-snapshots.ts'
-import { type LogDamage, type RecoveredLog, recoverLog } from './recovery.ts'
+import { type LogDamage, type RecoveredLog, recoverLog, type SavedTerm } from './recovery.ts'
 import { type LogReplay, replayLog } from './replay.ts'
 import type { OnExpired } from '../segments/retention.ts'
 import type { Cleaner, RoundOutcome } from '../compaction/round.ts'
@@ -69,6 +69,7 @@ export interface LogOptions extends Pick<DamageOptions, 'onDamage' | 'hasOthers'
   readonly onRound?: (outcome: RoundOutcome) => void
   readonly visibleStartIn?: VisibleStartIn | undefined
   readonly onLoss?: OnLoss
+  readonly savedTerm?: SavedTerm
   /** Called when recovery has replaced the files whose sync had failed. */
   readonly onRepaired?: () => void
   /** The log folders where a sync failed and no `.suspect` file could be created; see {@link SegmentSyncs}. */
@@ -137,6 +138,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
     markedEnd,
     onLoss: options.onLoss,
     hasOthers: options.hasOthers,
+    savedTerm: options.savedTerm,
     scan: options.scan ?? (request => scanFile(disk, request)),
     wallMs: options.clock.wallMs()
   })

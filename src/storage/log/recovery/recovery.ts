@@ -12,6 +12,9 @@
  * Invalid bytes are a torn tail, and are truncated, only if they lie above the checkpoint and no valid batch of a later
  * write follows them. Anything else is damage, and the log is not opened, unless other replicas have the damaged
  * batches. After a clean close the file ends where the checkpoint says, and nothing is scanned.
+ *
+ * No checksum covers a batch's offset or term, and either can win an election. So offsets must be contiguous. Below the
+ * checkpoint, terms must be those of `leader-epochs`. Above it they must ascend, up to the replica's saved term.
  */
 import { basename, join } from 'node:path'
 import type { Offset, Term } from '../../../base/ids.ts'
@@ -30,7 +33,7 @@ import { type Cleaned, cleanedName, neverCleaned, readCleaned } from '../compact
 import { LeaderEpochs } from '../leader-epochs.ts'
 import { type LogLoss, type LossOptions, reportLoss } from './log-loss.ts'
 import { OffsetIndex } from '../segments/offset-index.ts'
-import { type Scan, type ScanResult, walkBatches } from './scan.ts'
+import { type Scan, type ScanRequest, type ScanResult, walkBatches } from './scan.ts'
 import {
   cutFile,
   cutIndexes,
@@ -89,6 +92,22 @@ export interface RecoveryOptions extends LossOptions {
   readonly scan: Scan
   readonly wallMs: number
   readonly hasOthers?: boolean | undefined
+  readonly savedTerm?: SavedTerm | undefined
+}
+
+/**
+ * Returns the term that the replica has saved with its vote. A restored or new log has none.
+ * @param wanted  the result may be outdated if it is at least this term
+ */
+export type SavedTerm = (wanted: Term) => Promise<Term | undefined>
+
+/** What the checksummed files say about the log's terms. */
+interface KnownTerms {
+  readonly epochs: LeaderEpochs
+  /** The list is reliable below this offset. Its later entries may describe batches that were truncated. */
+  readonly listedEnd: Offset
+  /** The highest term that the list has named. */
+  readonly listedMax: Term
 }
 
 class DamageError extends Error {
@@ -132,6 +151,8 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
     })
   }
   const scanFrom = trusted === undefined ? newest : Math.min(newest, trusted.segmentBase)
+  const known = { epochs, listedEnd: trusted?.offset ?? newest, listedMax: epochs.lastTerm }
+  epochs.truncate(known.listedEnd)
   const segments: Segment[] = []
   let logEndOffset = bases[0]!
   let scannedBytes = 0
@@ -151,11 +172,10 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
       segment.maxTimestamp = undefined
       continue
     }
-    const found = await recoverSegment(options, segment, stat.size, checkpoint, next)
+    const found = await recoverSegment(options, segment, stat.size, checkpoint, known, next)
     scannedBytes += found.scannedBytes
     logEndOffset = found.endOffset
     skipped ??= found.skipped
-    // Correct the saved list of Raft terms from the scanned batches. For segments before the checkpoint it is trusted.
     if (base >= scanFrom) epochs.correct(found.terms)
     if (found.endOffset === next) {
       // If the disk is too full for the indexes, readers scan the segment instead, and the next start tries again.
@@ -169,6 +189,7 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
     const tailBytes = stat.size - segment.size
     const end = { offset: logEndOffset, segmentBase: base, segmentSize: segment.size }
     loss = await reportLoss(options, { end, tailBytes, later, checkpoint, names })
+    if (found.isMisstamped === true && loss === undefined) await options.onLoss?.(undefined)
     if (found.isTorn && loss === undefined) cutBytes = tailBytes
     for (const one of later.toReversed()) await removeSegments(disk, directory, [new Segment(one, 0)])
     // Trim the index files, because they may describe lost batches whose positions new batches will take.
@@ -184,8 +205,8 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
 }
 
 /**
- * Reads the leader epoch file, which lists the first offset of each Raft term. If it contradicts the batches below the
- * checkpoint, the list is rebuilt from those batches.
+ * Reads the leader epoch file, which lists the first offset of each Raft term. It overrules the batches below the
+ * checkpoint, unless version 0.1 wrote it: the checkpoint then lacks `firstMs`.
  *
  * A missing file is rebuilt too if the log starts at offset 0. Otherwise the term before the first batch cannot be
  * recovered, so the log counts as damaged. An operator can accept that loss by deleting the checkpoint.
@@ -200,8 +221,9 @@ async function readEpochs (
   const saved = await readChecked(disk, epochsPath(directory), epochsFormatVersion)
   if (saved !== undefined) {
     const epochs = LeaderEpochs.decode(saved)
+    if (checkpoint === undefined || checkpoint.state.firstMs !== undefined) return epochs
     // Do not check leftover segments below the log start, because the file may no longer list their Raft terms.
-    const first = bases.findLast(base => base <= (checkpoint?.state.logStartOffset ?? 0)) ?? bases[0]!
+    const first = bases.findLast(base => base <= checkpoint.state.logStartOffset) ?? bases[0]!
     const suspect = await contradicted(options, epochs, bases.filter(base => base >= first), end)
     if (suspect.length === 0) return epochs
     const read = new LeaderEpochs(epochs.entries)
@@ -226,7 +248,7 @@ async function readEpochs (
  * Returns the segments for which the leader epoch list may be wrong: the first segment whose first batch contradicts
  * the list, the segment before it, and all later ones.
  *
- * Older RingMQ versions had two bugs that left wrong lists. If a log was truncated at the start of a segment and then
+ * Version 0.1 had two bugs that left wrong lists. If a log was truncated at the start of a segment and then
  * got batches of an older term, the list kept the truncated term. And rebuilding a closed segment's lost index dropped
  * the terms of all later segments. Terms only grow, so checking each listed term's first and last segment detects both.
  */
@@ -324,7 +346,7 @@ async function newLog (options: RecoveryOptions): Promise<RecoveredLog> {
 
 const hasAnyIndex = (names: readonly string[]): boolean => names.some(name => name.endsWith('index'))
 
-interface SegmentEnd extends Pick<ScanResult, 'endOffset' | 'terms'> {
+interface SegmentEnd extends Pick<ScanResult, 'endOffset' | 'terms' | 'isMisstamped'> {
   readonly wasScanned: boolean
   readonly scannedBytes: number
   readonly isTorn: boolean
@@ -353,6 +375,7 @@ async function recoverSegment (
   segment: Segment,
   fileSize: number,
   checkpoint: FoundCheckpoint | undefined,
+  known: KnownTerms,
   next: Offset | undefined
 ): Promise<SegmentEnd> {
   const { disk, directory } = options
@@ -383,22 +406,21 @@ async function recoverSegment (
       return { endOffset: trusted.offset, wasScanned: false, scannedBytes: 0, terms: noTerms, isTorn: false }
     }
   }
-  const fromPosition = segment.size
-  const fromOffset = segment.index!.count === 0 ? base : segment.index!.offsetAt(segment.index!.count - 1)
+  let fromPosition = segment.size
+  let fromOffset = segment.index!.floorOffset(Infinity as Offset)
   const proof = proofDistance(checkpoint)
-  const scanRest = async (offset: Offset): Promise<ScanResult> =>
-    await options.scan({
-      path: segmentPath(directory, base, 'log'),
-      fromPosition: segment.size,
-      fromOffset: offset,
-      toPosition: fileSize,
-      indexIntervalBytes: options.indexIntervalBytes,
-      proofDistance: proof
-    })
-  let result = await scanRest(fromOffset)
+  const scanFrom = async (offset: Offset): Promise<ScanResult> =>
+    await scanRest(options, segment, offset, { toPosition: fileSize, proofDistance: proof }, known)
+  let result = await scanFrom(fromOffset)
+  if (fromPosition > 0 && result.endPosition === fromPosition) {
+    // The index has no checksum, so its last entry may be what is wrong.
+    segment.adopt(new OffsetIndex(base), new TimeIndex(base))
+    fromPosition = 0
+    result = await scanFrom(fromOffset = base)
+  }
   const hasHoles = here && options.hasOthers === true && result.endPosition < trusted.segmentSize
-  const skipped = hasHoles ? await skipHoles(options, segment, fromOffset, checkpoint) : undefined
-  if (skipped !== undefined) result = await scanRest(trusted!.offset)
+  const skipped = hasHoles ? await skipHoles(options, segment, fromOffset, checkpoint, known.epochs) : undefined
+  if (skipped !== undefined) result = await scanFrom(trusted!.offset)
   segment.addScanned(result)
   const fail = (reason: string): never => {
     throw new DamageError({ segmentBase: base, position: result.endPosition, offset: result.endOffset, reason })
@@ -407,7 +429,11 @@ async function recoverSegment (
   if (result.endOffset < trustedEnd || (hasHoles && skipped === undefined)) {
     fail(`no valid batch at offset ${result.endOffset}, but the checkpoint ends at offset ${trustedEnd}`)
   }
-  if (result.batchAfterFault) fail('invalid bytes are followed by a valid batch')
+  // A follower may append before it has saved a new term, so it ends its log here, and does not vote until it has
+  // caught up. An only replica saves its term first. An operator accepts its loss by deleting the checkpoint.
+  const isCut = result.isMisstamped === true && options.hasOthers === true
+  if (result.isMisstamped === true && !isCut && checkpoint !== undefined) fail('a batch has a wrong offset or term')
+  if (result.batchAfterFault && !isCut) fail('invalid bytes are followed by a valid batch')
   const tearable = proof === Infinity && trusted !== undefined && base >= trusted.segmentBase
   if (next !== undefined && (result.fault || result.endOffset !== next) && !tearable) {
     fail(`the segment should reach offset ${next}`)
@@ -418,6 +444,32 @@ async function recoverSegment (
     scannedBytes: result.endPosition - fromPosition,
     terms: result.terms,
     isTorn: result.fault,
+    ...result.isMisstamped && { isMisstamped: true },
     skipped
   }
+}
+
+/** Scans the segment from its present size on, where the batch at `fromOffset` must begin. */
+async function scanRest (
+  options: RecoveryOptions,
+  segment: Segment,
+  fromOffset: Offset,
+  range: Pick<ScanRequest, 'toPosition' | 'proofDistance'>,
+  { epochs, listedEnd, listedMax }: KnownTerms
+): Promise<ScanResult> {
+  const request: ScanRequest = {
+    ...range,
+    path: segmentPath(options.directory, segment.base, 'log'),
+    fromPosition: segment.size,
+    fromOffset,
+    refusesGaps: true,
+    terms: epochs.entries,
+    listedEnd,
+    indexIntervalBytes: options.indexIntervalBytes
+  }
+  const result = await options.scan(request)
+  const lastTerm = result.terms.at(-1)?.term ?? listedMax
+  if (lastTerm <= listedMax) return result
+  const termMax = Math.max(listedMax, await options.savedTerm?.(lastTerm) ?? Infinity)
+  return lastTerm <= termMax ? result : await options.scan({ ...request, termMax })
 }

@@ -38,6 +38,9 @@ export interface ScanRequest {
   readonly refusesGaps?: boolean
   /** The log's terms. A batch with another one is invalid too. */
   readonly terms?: readonly LeaderEpoch[]
+  /** The offset from which `terms` says nothing. From there on, terms must ascend, up to `termMax`. */
+  readonly listedEnd?: number
+  readonly termMax?: number
   /** The exclusive end position of the scan. */
   readonly toPosition: number
   /** The scan stops at the first batch at or after this position. The default is `toPosition`. */
@@ -63,6 +66,8 @@ export interface ScanResult {
   readonly fault: boolean
   /** Whether a valid batch lies `proofDistance` or more past the invalid bytes, ruling out an interrupted write. */
   readonly batchAfterFault: boolean
+  /** Set if the invalid bytes are a whole batch with a wrong term or too high an offset, which no torn write leaves. */
+  readonly isMisstamped?: true
   /**
    * The data for the segment's indexes. About every `indexIntervalBytes`, the scan adds four numbers: the offset, the
    * file position, the largest timestamp so far, and that timestamp's offset.
@@ -140,8 +145,9 @@ async function scanWindow (window: Window, request: ScanRequest): Promise<ScanRe
   let maxTimestamp = -1
   let maxTimestampOffset = offset
   let fault = false
+  let isMisstamped = false
   const stop = request.stopPosition ?? Infinity
-  const termAt = termLookup(request.terms ?? [])
+  const fitsTerm = termCheck(request)
   while (position < stop) {
     let present = await window.need(position, batchHeaderBytes)
     if (present === 0) break
@@ -157,7 +163,7 @@ async function scanWindow (window: Window, request: ScanRequest): Promise<ScanRe
     }
     const base = baseOffsetOf(bytes, at) as Offset
     const term = leaderEpochOf(bytes, at) as Term
-    fault = (request.refusesGaps === true && base > offset) || (termAt(base) ?? term) !== term
+    fault = isMisstamped = (request.refusesGaps === true && base > offset) || !fitsTerm(base, term)
     if (fault) break
     if (position - indexed >= request.indexIntervalBytes) {
       index.push(base, position, maxTimestamp, maxTimestampOffset)
@@ -176,8 +182,24 @@ async function scanWindow (window: Window, request: ScanRequest): Promise<ScanRe
   if (!fault || await isZeroToEnd(window, position)) return { ...found, fault: false, batchAfterFault: false }
   return {
     ...found,
+    ...isMisstamped && { isMisstamped },
     fault: true,
     batchAfterFault: await findValidBatch(window, position + request.proofDistance, offset, request.toPosition) >= 0
+  }
+}
+
+/** Returns a function that checks the terms of consecutive batches. */
+function termCheck (request: ScanRequest): (base: Offset, term: Term) => boolean {
+  const { terms, listedEnd = Infinity, termMax = Infinity } = request
+  if (terms === undefined) return () => true
+  const termAt = termLookup(terms)
+  let previous = 0
+  return (base, term) => {
+    const listed = termAt(base)
+    if (base < listedEnd) return (listed ?? term) === term
+    const fits = term >= Math.max(previous, listed ?? 0) && term <= termMax
+    previous = term
+    return fits
   }
 }
 

@@ -10,8 +10,15 @@
  * and then never commit again.
  */
 import type { Offset } from '../../../base/ids.ts'
-import { baseOffsetOf, isControl, maxTimestampOf, nextOffsetOf } from '../../../protocol/record/record-batch.ts'
+import {
+  baseOffsetOf,
+  isControl,
+  leaderEpochOf,
+  maxTimestampOf,
+  nextOffsetOf
+} from '../../../protocol/record/record-batch.ts'
 import type { Disk } from '../../disk/disk.ts'
+import type { LeaderEpochs } from '../leader-epochs.ts'
 import type { FoundCheckpoint } from '../recovery/checkpoint.ts'
 import { walkValidBatches } from '../recovery/scan.ts'
 import { type Segment, segmentPath } from '../segments/segment.ts'
@@ -37,7 +44,8 @@ export async function skipHoles (
   { disk, directory, indexIntervalBytes }: Folder,
   segment: Segment,
   next: Offset,
-  { trusted, state }: FoundCheckpoint
+  { trusted, state }: FoundCheckpoint,
+  epochs: LeaderEpochs
 ): Promise<FirstHole | undefined> {
   let first: FirstHole | undefined
   let holesEnd = 0
@@ -49,8 +57,10 @@ export async function skipHoles (
   await walkValidBatches(disk, segmentPath(directory, segment.base, 'log'), segment.size, next, (batch, position) => {
     const base = baseOffsetOf(batch, 0) as Offset
     const followsHole = position > segment.size
-    // No checksum covers the offset, so a batch in the right place may have a wrong one.
-    if (position >= trusted.segmentSize || followsHole !== base > next) return next
+    const term = leaderEpochOf(batch, 0)
+    // No checksum covers the offset or the term, so a batch in the right place may have a wrong one.
+    const isMisstamped = followsHole !== base > next || (epochs.termAt(base) ?? term) !== term
+    if (position >= trusted.segmentSize || isMisstamped) return next
     if (followsHole) skipTo(position, base)
     // Without an index entry, nothing could find the batches after a hole.
     const timestamp = isControl(batch, 0) ? -1 : maxTimestampOf(batch, 0)
