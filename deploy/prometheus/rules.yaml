@@ -110,7 +110,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A partition is not served, because its log is damaged
+          summary: A partition is not served, because its log is damaged or missing, or disagrees with its leader
           description: The broker's log names the partition. Delete nothing, and follow docs/operations/damaged-data.md.
       - alert: RingMQDamageFound
         expr: (increase(ringmq_damaged_segments_total[80s]) or idelta(ringmq_damaged_segments_total[5m])) > 0 or
@@ -119,7 +119,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A broker has just found a damaged segment file
+          summary: A broker has just found a damaged segment file, or has begun to copy a log that it lost or set aside
           description: Check the disk and the kernel's log. The broker repairs the file itself, if another replica is intact.
       - alert: RingMQDamageNotRepaired
         expr: ringmq_unrepaired_segments > 0

@@ -149,6 +149,8 @@ export interface Broker {
   readonly threads: number
   /** Whether the broker admits only `admin`, because it has not reached the controller since its start. */
   readonly isAdminOnly: boolean
+  /** Whether its data folder belonged to no cluster before this start. @internal */
+  readonly isNew: boolean
   /** The broker's wall clock, which tests can advance. */
   readonly clock: BrokerClock
   /**
@@ -319,6 +321,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       get isAdminOnly () {
         return firstThread.at(metrics.adminOnly) > 0
       },
+      isNew: membership.fresh,
       clock: brokerClock(clock, local),
       close: () => {
         closing ??= (async () => {

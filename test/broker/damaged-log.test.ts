@@ -72,7 +72,8 @@ async function made (
   logs: ReactorLogs,
   spec: Partial<PartitionSpec>,
   fresh = true,
-  onMade: (acceptsLoss: () => boolean) => void = () => {}
+  onMade: (acceptsLoss: () => boolean) => void = () => {},
+  isSingle = false
 ): Promise<string[]> {
   const told: string[] = []
   const factory = new PartitionFactory({
@@ -82,6 +83,7 @@ async function made (
         membership: { member: 1 },
         config: { logFlush: 'always' },
         mayHaveLogLoss: true,
+        raftAddress: isSingle ? undefined : {},
         threadPorts: [],
         metrics: createMetrics(2)
       }
@@ -189,13 +191,13 @@ t.test('a replica that was added later and has not caught up gives up its log', 
   t.match(await made(t, disk, logs, { initial: [], voters: members(1, 2) }), [/fetching it again/, 'made'])
 })
 
-t.test('a log that is gone is lost if its group has voted here, unless nobody else has its records', async t => {
+t.test('a log that is gone is lost if its group has voted here', async t => {
   for (const { voted = true, fresh = true, initial = members(1, 2, 3), voters = initial, loss } of [
     { loss: 'surely' },
     { initial: members(1), voters: members(1, 2), loss: 'surely' },
     { fresh: false, loss: 'surely' },
     { voted: false, loss: undefined },
-    { initial: members(1), loss: undefined }
+    { voted: false, initial: members(1), loss: undefined }
   ]) {
     const disk = new FaultyDisk({ random: seededRandom(1) })
     const logs = logsOn(disk)
@@ -250,14 +252,75 @@ t.test('a log that is gone is surely lost, also where it was only doubted before
   t.equal(await logs.markers('a', 0).read(), 'surely')
 })
 
-t.test('an only replica does not start over while its damaged log holds the last copy', async t => {
+t.test('an only replica starts over only once its log was given up', async t => {
   const { disk, logs } = await damagedLog(members(1, 2, 3))
   const spec = { initial: members(1, 2, 3), voters: members(1) }
   const accepted: boolean[] = []
   await made(t, disk, logs, spec, true, acceptsLoss => accepted.push(acceptsLoss()))
   await disk.removeFolder('/d/topics/a-0.damaged')
   await made(t, disk, logs, spec, true, acceptsLoss => accepted.push(acceptsLoss()))
-  t.same(accepted, [false, true])
+  await logs.markers('a', 0).writeVerdict('givenUp')
+  await made(t, disk, logs, spec, true, acceptsLoss => accepted.push(acceptsLoss()))
+  t.same(accepted, [false, false, true])
+})
+
+async function vote (disk: FaultyDisk): Promise<void> {
+  const store = await HardStateStore.open(disk, '/d/meta')
+  await new Promise(resolve => {
+    store.save('a-0', { term: 1 as Term, vote: 1 }, resolve)
+  })
+}
+
+t.test("a single broker's log is quarantined until it is given up, and its files then stay", async t => {
+  for (const isMissing of [true, false]) {
+    const { disk, logs } = await damagedLog(members(1))
+    const make = async (): Promise<string[]> =>
+      await made(t, disk, logs, { initial: members(1), voters: members(1) }, true, undefined, true)
+    await vote(disk)
+    if (isMissing) await disk.removeFolder('/d/topics/a-0')
+    for (const start of ['first', 'second']) t.match(await make(), [isMissing ? /is missing/ : /is damaged/], start)
+    await logs.markers('a', 0).writeVerdict('givenUp')
+    t.same(await make(), ['made'])
+    t.same((await disk.list('/d/topics')).toSorted(), isMissing ? ['a-0'] : ['a-0', 'a-0.damaged'])
+  }
+})
+
+for (const flush of ['always', 'os'] as const) {
+  t.test(`a replica keeps the committed entries that its leader lacks, under ${flush}`, async t => {
+    const disk = new FaultyDisk()
+    const logs = logsOn(disk)
+    const spec = { initial: members(1, 2, 3), voters: members(1, 2, 3), config: { 'ringmq.flush': flush } }
+    const markers = logs.markers('a', 0)
+    await made(t, disk, logs, spec)
+    await vote(disk)
+    await markers.writeVerdict('diverged')
+    if (flush === 'always') {
+      for (const start of ['first', 'second']) t.match(await made(t, disk, logs, spec), [/quarantined.*lacks/], start)
+      await markers.writeVerdict('givenUp')
+      t.same(await made(t, disk, logs, spec), ['made'])
+    } else t.match(await made(t, disk, logs, spec), [/set a log aside/, 'made'])
+    t.equal(await markers.read(), 'surely')
+    for (const loss of ['that loss', 'a later doubt']) {
+      await new Promise(resolve => {
+        markers.over.run(resolve)
+      })
+      t.same((await disk.list('/d/topics')).toSorted(), ['a-0', 'a-0.damaged'], `after ${loss}`)
+      await markers.write('maybe')
+    }
+  })
+}
+
+t.test('a replica that has lost its snapshots does not go back to the first voters of its group', async t => {
+  const disk = new FaultyDisk()
+  const logs = logsOn(disk)
+  const host = await LogHost.open({ directory: logs.directory('a', 0), disk, config: { segmentBytesMax: 100 } })
+  for (let count = 0; count < 3; count++) host.append(batchOf(1, 100))
+  await host.flush()
+  host.log.deleteBefore(2 as Offset, host)
+  await host.waitFor('start-moved')
+  await host.log.close()
+  t.match(await made(t, disk, logs, { initial: members(1), voters: members(1, 2, 3) }), [/quarantined/])
+  t.same(await made(t, disk, logs, { initial: members(1, 2, 3), voters: members(3, 2, 1) }), ['made'])
 })
 
 t.test('an id from another broker cannot name a folder outside that of the topics', async t => {

@@ -1,5 +1,5 @@
 /** The requests of `kafka-transactions.sh abort`, in a broker whose coordinators have lost their state. */
-import { readdir, rm } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
@@ -13,7 +13,7 @@ import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { produce } from '../../src/protocol/apis/produce.ts'
 import { writeTxnMarkers } from '../../src/protocol/apis/write-txn-markers.ts'
 import { until } from '../support/until.ts'
-import { temporaryFolder } from './kit.ts'
+import { giveUpLog, temporaryFolder } from './kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { batchOf, createTopic, whenLed } from './requests.ts'
 
@@ -98,7 +98,7 @@ t.test('a transaction that nobody knows any more is aborted, and no other', asyn
   const logs = join(dataDir, 'topics')
   const lost = (await readdir(logs)).filter(name => name.startsWith(coordinators!.topicId))
   t.equal(lost.length, transactionsTopic.partitions)
-  for (const log of lost) await rm(join(logs, log), { recursive: true })
+  for (const log of lost) await giveUpLog(join(logs, log))
   broker = await start()
   t.teardown(async () => await broker.close())
   client = await RawClient.connect(broker.address)

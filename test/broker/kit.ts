@@ -4,6 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { type Broker, type BrokerOptions, startBroker } from '../../src/index.ts'
+import { LogLossMarkers } from '../../src/replication/replica/log-loss-markers.ts'
+import { RealDisk } from '../../src/storage/disk/real-disk.ts'
 import { RawClient } from '../support/raw-client.ts'
 
 /** A test, or a script that cleans up as one does. */
@@ -36,6 +38,11 @@ export async function openClient (t: Test, broker: Broker): Promise<RawClient> {
 
 export const metricsText = async ({ address }: Pick<Broker, 'address'>): Promise<string> =>
   await (await fetch(`http://${address}/metrics`)).text()
+
+/** Does what `ringmq log give-up` does with a partition's folder. */
+export async function giveUpLog (folder: string): Promise<void> {
+  await new LogLossMarkers(new RealDisk(), folder, () => {}).writeVerdict('givenUp')
+}
 
 /** A folder of the test's own. Ask for it before a broker that uses it, so that it goes after it. */
 export async function temporaryFolder (t: Teardowns): Promise<string> {

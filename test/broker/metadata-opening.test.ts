@@ -143,6 +143,19 @@ t.test('where others have it, a log that is gone comes again from them, and does
   await log.close()
 })
 
+t.test('a single broker does not start without its log, and no broker with one that has diverged', async t => {
+  const { disk, logs, folder } = await written()
+  const store = await HardStateStore.open(disk, '/d/meta')
+  await new Promise(resolve => {
+    store.save(`${metadataTopicId}-0`, { term: 3 as Term, vote: 1 }, resolve)
+  })
+  await disk.removeFolder(folder)
+  await t.rejects(opened(logs), { name: 'Unstartable', message: /is missing/ })
+  t.same(await disk.list('/d/topics'), [])
+  await logs.markers(metadataTopicId, 0).writeVerdict('diverged')
+  await t.rejects(opened(logs, [{}]), { name: 'Unstartable', message: /lacks committed metadata/ })
+})
+
 t.test('a snapshot, or a record behind it, may say that this program is too old', async t => {
   const finalized: MetadataRecord = { kind: 'feature-finalized', level: 99 }
   for (const when of ['first', 'last']) {

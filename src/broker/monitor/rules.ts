@@ -205,7 +205,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
     QuarantinedPartitions: {
       ...own,
       severity: 'critical',
-      condition: 'A partition is not served, because its log is damaged',
+      condition: 'A partition is not served, because its log is damaged or missing, or disagrees with its leader',
       remedy: "The broker's log names the partition. Delete nothing, and follow docs/operations/damaged-data.md.",
       promql: 'ringmq_quarantined_partitions > 0',
       check: above('quarantined', 0),
@@ -214,7 +214,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
     DamageFound: {
       ...own,
       severity: 'warning',
-      condition: 'A broker has just found a damaged segment file',
+      condition: 'A broker has just found a damaged segment file, or has begun to copy a log that it lost or set aside',
       remedy: "Check the disk and the kernel's log. The broker repairs the file itself, if another replica is intact.",
       forMs: 0,
       windowMs: damageWindowMs,

@@ -29,6 +29,15 @@ const repairObstacles = {
   failed: 'a disk operation has failed; check the disk'
 }
 
+/** Why a partition is quarantined. */
+export type Obstacle = keyof typeof obstacles
+const obstacles = {
+  damaged: 'its log is damaged',
+  missing: 'its log is missing; see docs/operations/damaged-data.md#the-whole-partition',
+  diverged: 'its leader lacks committed records that this replica has; see ' +
+    'docs/operations/damaged-data.md#if-replicas-disagree'
+}
+
 export interface PartitionReportsOptions extends RetentionReportOptions {
   readonly clock: GuardedClock
   readonly bulk: BulkDetector
@@ -49,6 +58,7 @@ export class PartitionReports {
   }
 
   logMissing ({ topic, partition }: PartitionSpec): void {
+    this.#options.metrics.add(metrics.damagedSegments)
     this.#options.logger.error(
       { topic, partition },
       'log is missing; fetching it again from the other replicas, and not voting until it is complete'
@@ -56,15 +66,24 @@ export class PartitionReports {
   }
 
   logDiscarded ({ topic, partition }: PartitionSpec, damage: object): void {
-    const { logger } = this.#options
+    const { logger, metrics: counters } = this.#options
+    counters.add(metrics.damagedSegments)
     logger.error({ topic, partition, ...damage }, 'log is damaged; fetching it again from the other replicas')
   }
 
+  /** @param kept  the folder that has the log's files */
+  logSetAside ({ topic, partition }: PartitionSpec, verdict: 'diverged' | 'givenUp', kept: string): void {
+    const { logger, metrics: counters } = this.#options
+    if (verdict === 'givenUp') return logger.warn({ topic, partition, kept }, 'set aside a log that was given up')
+    counters.add(metrics.damagedSegments)
+    logger.error({ topic, partition, kept }, `set a log aside, because ${obstacles.diverged}`)
+  }
+
   /** Counts the partition as quarantined, until the returned function is called. */
-  quarantined ({ topic, partition }: PartitionSpec, damage: object): () => void {
+  quarantined ({ topic, partition }: PartitionSpec, damage: object, obstacle: Obstacle = 'damaged'): () => void {
     const { logger, metrics: counters } = this.#options
     counters.add(metrics.quarantinedPartitions)
-    logger.error({ topic, partition, ...damage }, 'partition quarantined: its log is damaged')
+    logger.error({ topic, partition, ...damage }, `partition quarantined: ${obstacles[obstacle]}`)
     return () => counters.add(metrics.quarantinedPartitions, -1)
   }
 
@@ -88,8 +107,8 @@ export class PartitionReports {
   }
 
   /** @param kept  the folder in which a damaged log is preserved, if there is one */
-  recordsLost ({ topic, partition }: PartitionSpec, kept: string | undefined): void {
-    const outcome = kept === undefined ? 'it continues without them' : 'it has no leader while its damaged log is kept'
+  recordsLost ({ topic, partition }: PartitionSpec, goesOn: boolean, kept: string | undefined): void {
+    const outcome = goesOn ? 'it continues without them' : 'it has no leader until its log is given up'
     this.#options.logger.error(
       { topic, partition, kept },
       `the only replica of a partition has lost records: ${outcome}`

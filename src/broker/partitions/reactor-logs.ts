@@ -13,7 +13,7 @@ import type { Logger } from '../../base/logging/logger.ts'
 import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { BlockPool, type PoolLimits } from '../../storage/log/writing/block-pool.ts'
 import { type Borrow, borrowingDisk } from '../../storage/disk/borrowing-disk.ts'
-import { type Disk, isDiskFull } from '../../storage/disk/disk.ts'
+import { type Disk, ignoreMissing, isDiskFull } from '../../storage/disk/disk.ts'
 import { type HardState, readVotedGroups } from '../../storage/disk/hard-state-store.ts'
 import type { ThreadJournals } from '../../storage/log/journal/thread-journals.ts'
 import { Log, type LogConfig, spaceBytesMin } from '../../storage/log/log.ts'
@@ -21,7 +21,7 @@ import { restartName } from '../../storage/log/recovery/log-restart.ts'
 import { LogLossMarkers } from '../../replication/replica/log-loss-markers.ts'
 import { type ReplicaState, visibleStartIn } from '../../replication/replica/replica-state.ts'
 import { type ProducerStates, StateSnapshots } from '../../storage/log/recovery/state-snapshots.ts'
-import { removeLogFolder } from '../../storage/disk/folder-removal.ts'
+import { logFolderName, removeLogFolder } from '../../storage/disk/folder-removal.ts'
 import type { OnExpired } from '../../storage/log/segments/retention.ts'
 import type { Cleaner } from '../../storage/log/compaction/round.ts'
 import { roundLogger } from '../../storage/maintenance/round-lines.ts'
@@ -53,6 +53,8 @@ export interface ReactorLogsOptions {
 interface LogOwner {
   readonly topic?: string
   readonly hasOthers?: boolean
+  /** Whether the group's voters differ from its first ones, which a state without a snapshot would assume. */
+  readonly hasOtherVoters?: boolean
   readonly onExpired?: OnExpired
   readonly markers?: LogLossMarkers
   readonly handedOver?: ProducerStates | undefined
@@ -83,8 +85,9 @@ export class ReactorLogs {
     partition: number,
     config: LogConfig,
     state: ReplicaState,
-    { topic, hasOthers, onExpired, handedOver, markers = this.markers(topicId, partition) }: LogOwner = {}
+    owner: LogOwner = {}
   ): ReturnType<typeof Log.open> {
+    const { topic, hasOthers, onExpired, handedOver, markers = this.markers(topicId, partition) } = owner
     const { disk, clock, bootId, journals, scans, cleaner, logger, metrics: counters } = this.#options
     const replay = { ...state.replay(), handedOver }
     const name = { topic, partition, group: `${topicId}-${partition}` }
@@ -133,7 +136,8 @@ export class ReactorLogs {
     if (opened.state === 'damaged') return opened
     const { log } = opened
     const { firstOffset } = log
-    if ((state.appliedEnd ?? firstOffset) >= firstOffset) return opened
+    const lacksVoters = owner.hasOtherVoters === true && !state.isRestored
+    if ((state.appliedEnd ?? (lacksVoters ? 0 : firstOffset)) >= firstOffset) return opened
     // The log's start was deleted and no snapshot covers it, so the state cannot be rebuilt. Treat that as damage.
     await log.close()
     return {
@@ -213,7 +217,7 @@ export class ReactorLogs {
   async held (): Promise<Map<string, number[]>> {
     const held = new Map<string, number[]>()
     for (const name of await this.#options.disk.list(this.topicsDirectory)) {
-      const [, topicId, partition] = /^([0-9a-f]{32})-(\d+)$/.exec(name) ?? []
+      const [, topicId, partition] = logFolderName.exec(name) ?? []
       if (topicId === undefined) continue
       if (!held.has(topicId)) held.set(topicId, [])
       held.get(topicId)!.push(Number(partition))
@@ -242,19 +246,22 @@ export class ReactorLogs {
   }
 
   /**
-   * Discards a damaged log, so that the next open finds an empty one. The loss is first marked durably. The damaged
-   * files are kept until the new log has caught up.
+   * Sets a log aside, so that the next open finds an empty one. The loss is first marked durably. See
+   * {@link LogLossMarkers} for how long the files are kept.
    */
   async giveUp (topicId: string, partition: number): Promise<void> {
     const { disk } = this.#options
     const markers = this.markers(topicId, partition)
+    // Only one log is kept. An earlier one makes way if its replacement was complete. Otherwise the current log is
+    // deleted: it was copied from other replicas after the first damage, so they still have its data.
+    if (!await markers.has('surely') && await this.exists(topicId, partition)) {
+      await disk.removeFolder(markers.damagedDirectory)
+    }
     await markers.write('surely')
-    // Only one damaged log is kept. If there is one already, delete the current log instead: it was copied from other
-    // replicas after the first damage, so they still have its data.
     if (await markers.keepsDamaged()) {
       return await removeLogFolder(disk, this.#checkedDirectory(topicId, partition))
     }
-    await disk.rename(this.#checkedDirectory(topicId, partition), markers.damagedDirectory)
+    await disk.rename(this.#checkedDirectory(topicId, partition), markers.damagedDirectory).catch(ignoreMissing)
     await disk.syncFolder(this.topicsDirectory)
   }
 

@@ -24,6 +24,7 @@ import { Unstartable } from '../../runtime/actors/cell.ts'
 
 /** Segment files are kept small, because the part of the log that a snapshot covers is deleted only in whole files. */
 const segmentBytesMax = 16 * 1024 * 1024
+const guide = 'docs/operations/damaged-data.md'
 
 export interface OpenedMetadata {
   readonly log: Log
@@ -41,19 +42,33 @@ export interface MetadataOpening {
 }
 
 /**
- * @throws Unstartable  if the log is damaged and no other broker has a copy
+ * @throws Unstartable  if the log is damaged or missing and no other broker has a copy, or if it has diverged
  * @throws TooOld  if the log shows that this version of the broker must not start
  */
 export async function openMetadata (opening: MetadataOpening): Promise<OpenedMetadata> {
-  const { membership, registration, logs, logger } = opening
+  const { config, membership, registration, logs, logger } = opening
   const hasOthers = membership.peers.length > 0
-  const isGone = hasOthers && await logs.isLost(metadataTopicId, 0, true)
-  if (isGone) {
+  const markers = logs.markers(metadataTopicId, 0)
+  const folder = logs.directory(metadataTopicId, 0)
+  const verdict = await markers.readVerdict()
+  if (verdict === 'diverged') {
+    throw new Unstartable(`the cluster lacks committed metadata that ${folder} has; see ${guide}#if-replicas-disagree`)
+  }
+  if (verdict !== undefined) {
+    // A single broker's partitions would have no names without it.
+    if (config.raftAddr !== '') await logs.giveUp(metadataTopicId, 0)
+    await markers.removeVerdict()
+  }
+  const isGone = await logs.isLost(metadataTopicId, 0, false)
+  if (isGone && await markers.read() !== 'surely') {
+    if (!hasOthers) {
+      throw new Unstartable(`the metadata log ${folder} is missing: put it back, or see ${guide}#the-clusters-metadata`)
+    }
     logger.error(
       {},
       'metadata log is missing; fetching it again from the other brokers, and not voting until it is complete'
     )
-    await logs.markers(metadataTopicId, 0).write('surely')
+    await markers.write('surely')
   }
   let opened = await open(opening)
   let isNew = isGone

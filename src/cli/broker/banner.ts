@@ -20,10 +20,11 @@ export function banner (config: BrokerConfig, broker: Broker): string {
   const needsProfile = first.login === 'required' || first.tls === 'required'
   const target = needsProfile ? profileFlags(config, broker) : here === '127.0.0.1:9092' ? '' : ` --broker ${here}`
   const problem = sendfileProblem(config)
+  const folder = `${resolve(config.dataDir)}${broker.isNew ? ' (new)' : ''}`
   return [
     `RingMQ ${version} is ready on ${address}`,
     ...broker.isAdminOnly ? ['  WARNING  only admin can log in until a majority of the brokers is reachable'] : [],
-    `  data     ${config.dataDir === 'memory' ? 'in memory, gone when this process ends' : resolve(config.dataDir)}`,
+    `  data     ${config.dataDir === 'memory' ? 'in memory, gone when this process ends' : folder}`,
     `  flush    ${config.logFlush}`,
     `  threads  ${threads}${threadPorts.length === 0 ? '' : `, on ports ${threadPorts[0]} to ${threadPorts.at(-1)}`}`,
     ...threads === 1 ? [] : [`  clients  ${movesText(config)}`],

@@ -1,10 +1,10 @@
-/** Defines the `ringmq log` commands, which read a broker's files whether or not the broker is running. */
+/** Defines the `ringmq log` commands, which work on a broker's files whether or not the broker is running. */
 import type { Command } from 'commander'
 import { examples } from '../help.ts'
 import type { InspectFlags } from './log-command.ts'
 
 export function addLogCommands (program: Command): void {
-  const log = program.command('log').description('inspect the log files of a broker')
+  const log = program.command('log').description('inspect the log files of a broker, or give them up')
   log.command('inspect <path>').description(
     "show the batches of a partition's folder or of one segment, and check them; changes nothing"
   )
@@ -22,4 +22,14 @@ export function addLogCommands (program: Command): void {
     .action(async (path: string, flags: InspectFlags) =>
       await (await import('./log-command.ts')).inspectLog(path, flags)
     )
+  log.command('give-up <folder>').description(
+    "make the broker's next start set a partition's folder aside, and copy it from other replicas or begin it empty"
+  )
+    .addHelpText(
+      'after',
+      examples('log give-up data/topics/5f0c2a9e7b3d4c81a6e49d07c3b1f258-0') +
+        '\nThe folder may be missing. Its files are kept, with the suffix .damaged. ' +
+        'Without other replicas, new messages reuse its offsets.'
+    )
+    .action(async (folder: string) => await (await import('./give-up-command.ts')).giveUpLog(folder))
 }

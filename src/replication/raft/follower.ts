@@ -163,6 +163,8 @@ export class Follower {
     if (offset <= log.startOffset || this.#fits(offset, previousTerm)) {
       this.#verify(Math.max(offset, log.startOffset) as Offset, message.highWatermark)
       this.#respond()
+    } else if (offset <= this.#raft.highWatermark) {
+      io.diverged(offset - 1 as Offset)
     } else if (!log.writable && log.canReset?.(message.state.length) === false) {
       this.#stuckEnd = log.endOffset
     } else {

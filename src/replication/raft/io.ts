@@ -104,10 +104,7 @@ export interface RaftIo {
   /** Appends one of Raft's own control batches in the current term, and returns its offset. */
   appendLeaderChange(): Offset
   appendConfiguration(configuration: Configuration): Offset
-  /**
-   * Reports that the leader has a different log entry at `offset`, although this member considers its own committed.
-   * @throws if the group syncs every write, in which case such a conflict is a bug
-   */
+  /** Reports that the leader has another log entry at `offset`, although this member considers its own committed. */
   diverged(offset: Offset): void
   /** Truncates the log at `end`. The log is not writable until the truncation completes. */
   truncate(end: Offset): void

@@ -1,9 +1,11 @@
 /**
  * Manages the marker files that flag a log as incomplete. Until the log catches up, `surely` means it has
- * lost acknowledged entries, and `maybe` means it might have. `diverged` means the log must be discarded.
+ * lost acknowledged entries, and `maybe` means it might have. `astray` means that it must not be opened as it is, and
+ * `diverged` or `givenUp` may say why.
  *
  * The markers are empty files beside the log's folder, so they survive when the folder is deleted. A discarded, damaged
- * log may hold the last copy of some entries, so it is kept there too until the new log has caught up.
+ * log may hold the last copy of some entries, so it is kept there too until the new log has caught up. A log that has
+ * diverged or was given up stays even then, because the new one does not replace its entries.
  */
 import { dirname } from 'node:path'
 import type { Effect, Message } from '../../base/effect.ts'
@@ -11,9 +13,22 @@ import { briefly, type Disk } from '../../storage/disk/disk.ts'
 
 export type LogLossMarker = 'surely' | 'maybe'
 
-const endings = { surely: 'lost', maybe: 'unsure' } as const
+/**
+ * Why a log must not be opened as it is: its replica wants a new copy, the leader lacks entries that were committed
+ * here, or an operator has given it up.
+ */
+export type Verdict = 'discarded' | 'diverged' | 'givenUp'
 
-/** Reports whether {@link LogLossMarkers.diverged} has written the marker file that orders the log discarded. */
+const endings = {
+  surely: 'lost',
+  maybe: 'unsure',
+  astray: 'astray',
+  diverged: 'diverged',
+  givenUp: 'given-up'
+} as const
+type Marker = keyof typeof endings
+
+/** Reports whether {@link LogLossMarkers.condemn} has written its marker files. */
 export interface LogDiverged extends Message {
   readonly kind: 'log-diverged'
   readonly isMarked: boolean
@@ -44,10 +59,12 @@ export class LogLossMarkers {
   }
 
   async read (): Promise<LogLossMarker | undefined> {
-    for (const marker of ['surely', 'maybe'] as const) {
-      if (await this.#disk.stat(this.#path(marker)) !== undefined) return marker
-    }
+    for (const marker of ['surely', 'maybe'] as const) if (await this.has(marker)) return marker
     return undefined
+  }
+
+  async has (marker: Marker): Promise<boolean> {
+    return await this.#disk.stat(this.#path(marker)) !== undefined
   }
 
   /** Creates the marker file for a certain or possible data loss. Resolves once the file is durable. */
@@ -68,9 +85,11 @@ export class LogLossMarkers {
   async remove (): Promise<void> {
     // Remove the damaged log first. While it exists, the files that flag its replacement as incomplete must stay.
     await this.#disk.removeFolder(this.damagedDirectory)
-    await this.#disk.remove(this.#path('surely'))
-    await this.#disk.remove(this.#path('maybe'))
-    await this.#disk.remove(this.#divergedPath)
+    await this.removeMarkers()
+  }
+
+  async removeMarkers (): Promise<void> {
+    for (const marker of Object.keys(endings) as Marker[]) await this.#disk.remove(this.#path(marker))
   }
 
   /** The folder in which a discarded, damaged log is kept. */
@@ -82,32 +101,40 @@ export class LogLossMarkers {
     return (await this.#disk.list(this.damagedDirectory)).length > 0
   }
 
-  /** Records that the log conflicts with the group's log and must be discarded. Posts {@link LogDiverged}. */
-  readonly diverged: Effect = {
-    run: post =>
-      this.#next(
-        async () => await this.#create(this.#divergedPath),
-        isMarked => post({ kind: 'log-diverged', isMarked } as LogDiverged)
-      )
+  /** Durably records what the next opening must do with the log. */
+  async writeVerdict (verdict: Verdict): Promise<void> {
+    if (verdict !== 'discarded') await this.#create(this.#path(verdict))
+    await this.#create(this.#path('astray'))
   }
 
-  async isDiverged (): Promise<boolean> {
-    return await this.#disk.stat(this.#divergedPath) !== undefined
+  /** Runs {@link writeVerdict}, and posts {@link LogDiverged}. */
+  condemn (verdict: Verdict): Effect {
+    return {
+      run: post =>
+        this.#next(
+          async () => await this.writeVerdict(verdict),
+          isMarked => post({ kind: 'log-diverged', isMarked } as LogDiverged)
+        )
+    }
   }
 
-  /**
-   * Removes the marker file that ordered the log to be discarded, once that is done. The removal is not synced here,
-   * because discarding the log twice is harmless.
-   */
-  async removeDiverged (): Promise<void> {
-    await this.#disk.remove(this.#divergedPath)
+  async readVerdict (): Promise<Verdict | undefined> {
+    if (!await this.has('astray')) return undefined
+    for (const verdict of ['givenUp', 'diverged'] as const) if (await this.has(verdict)) return verdict
+    return 'discarded'
   }
 
-  /** Removes the marker files and any damaged copy, because the log has caught up. Posts {@link LogLossOver}. */
+  /** Call it once the log is discarded. The creation of the next log makes the removal durable. */
+  async removeVerdict (): Promise<void> {
+    await this.#disk.remove(this.#path('astray'))
+  }
+
+  /** Removes the marker files and any replaced copy, because the log has caught up. Posts {@link LogLossOver}. */
   readonly over: Effect = {
     run: post =>
       this.#next(async () => {
-        await this.remove()
+        const isReplaced = await this.has('surely') && !await this.has('diverged') && !await this.has('givenUp')
+        await (isReplaced ? this.remove() : this.removeMarkers())
         await this.#disk.syncFolder(dirname(this.#directory))
       }, isMarked => post({ kind: 'amnesia-over', isMarked } as LogLossOver))
   }
@@ -124,11 +151,7 @@ export class LogLossMarkers {
     })
   }
 
-  get #divergedPath (): string {
-    return `${this.#directory}.astray`
-  }
-
-  #path (marker: LogLossMarker): string {
+  #path (marker: Marker): string {
     return `${this.#directory}.${endings[marker]}`
   }
 }

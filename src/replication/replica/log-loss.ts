@@ -5,7 +5,7 @@
 import { assert } from '../../base/assert.ts'
 import type { Effect, Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/ids.ts'
-import type { LogLossOver, LogDiverged } from './log-loss-markers.ts'
+import type { LogLossOver, LogDiverged, Verdict } from './log-loss-markers.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 
 interface RetryRemoval extends Message {
@@ -18,7 +18,7 @@ export type LogLossMessage = LogLossOver | RetryRemoval | LogDiverged
 
 export interface LogLossEffects {
   readonly over: Effect
-  readonly diverged: Effect
+  condemn(verdict: Verdict): Effect
 }
 
 export class ReplicaLogLoss {
@@ -27,7 +27,7 @@ export class ReplicaLogLoss {
   lasts: boolean
   /** Whether a marker file on disk warns that log entries may be lost. Stays true until the file is removed. */
   isMarked: boolean
-  /** Why the log is being discarded; undefined if it is not. */
+  /** Why the log is being closed for good; undefined if it is not. */
   #discardReason: string | undefined
 
   /** @param markers  writes and removes the files that record data loss; undefined if none are kept */
@@ -45,15 +45,16 @@ export class ReplicaLogLoss {
 
   /**
    * Called when the leader's log differs at `offset` from what this replica knows to be committed. That can happen if
-   * not every write is synced to disk, and a majority of replicas lose the same writes. The majority's history wins:
-   * this replica discards its log and copies the leader's.
-   * @throws if this replica keeps no marker files, because only such a file can tell the next start to discard the log
+   * not every write is synced to disk, and a majority of replicas lose the same writes. Nothing is truncated: the next
+   * opening sets the log aside, or leaves the decision to an operator.
+   * @throws if this replica keeps no marker files, because only such a file can tell the next opening
    */
   diverge (offset: Offset, out: Outbox): void {
     if (this.#markers === undefined) {
       throw new Error(`committed entries are never truncated, but the leader conflicts at offset ${offset}`)
     }
-    this.discard(
+    this.#condemn(
+      'diverged',
       `the log diverges from the leader's at offset ${offset}, which was committed here: ` +
         'other replicas have lost that entry',
       out
@@ -65,12 +66,16 @@ export class ReplicaLogLoss {
    * (log loss), so it cannot help to elect a candidate that lacks committed entries.
    */
   discard (reason: string, out: Outbox): void {
+    this.#condemn('discarded', `${reason}, so this log is discarded`, out)
+  }
+
+  #condemn (verdict: Verdict, reason: string, out: Outbox): void {
     assert(this.#markers !== undefined, 'a log is discarded through a note')
-    if (this.#discardReason === undefined) out.effect(this.#markers.diverged)
+    if (this.#discardReason === undefined) out.effect(this.#markers.condemn(verdict))
     this.#discardReason = reason
   }
 
-  /** @throws when the log must be discarded, so that the actor restarts with an empty log */
+  /** @throws once the log's verdict is on disk, so that the actor restarts */
   handle (message: LogLossMessage, out: Outbox): void {
     switch (message.kind) {
       case 'amnesia-over':
@@ -85,7 +90,7 @@ export class ReplicaLogLoss {
           this.#discardReason = undefined
           break
         }
-        throw new Error(`${this.#discardReason}, so this log is discarded`)
+        throw new Error(this.#discardReason)
     }
   }
 }

@@ -54,8 +54,6 @@ export interface ReplicaOptions {
   readonly repair: RepairOptions
   /** Whether the log has lost, or may have lost, acknowledged entries; see {@link RaftOptions.logLoss}. */
   readonly logLoss?: 'maybe' | 'surely' | undefined
-  /** Whether all members sync every write to disk, whatever their settings, so that committed data is never lost. */
-  readonly alwaysSynced: boolean
   /**
    * The members that the controller has assigned to the group. A replica that may have lost part of its log waits to
    * hear from these members before it votes again, even if its own log does not list them.

@@ -70,6 +70,8 @@ export class ReplicaState {
   readonly #owner: DerivedState
   /** A backup needs the log's files from this offset on. */
   heldFrom = Infinity
+  /** Whether the state began with a snapshot. */
+  isRestored = false
 
   /**
    * @param initial  the group's initial configuration. An existing log has its own record of it; see {@link replay}.
@@ -167,6 +169,7 @@ export class ReplicaState {
   }
 
   restore (bytes: Uint8Array): void {
+    this.isRestored = true
     const snapshot = decode<Snapshot | unknown[]>(bytes)
     if (snapshot[0] !== form) return this.#owner.restore(bytes)
     const [, entries, owner] = snapshot as Snapshot

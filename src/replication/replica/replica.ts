@@ -664,10 +664,7 @@ export class Replica {
         return offset
       },
       truncate: end => this.log.truncate(end, this.#out),
-      diverged: offset => {
-        assert(!this.#options.alwaysSynced, 'committed entries are never truncated')
-        this.#logLoss.diverge(offset, this.#out)
-      },
+      diverged: offset => this.#logLoss.diverge(offset, this.#out),
       load: (to, offset, endOffset, bytesMax) =>
         this.#out.effect(this.#reads.load(this.#raft!, to, offset, endOffset, bytesMax)),
       snapshot: () => {

@@ -223,7 +223,10 @@ const byName = {
   uringCalls: counter('uring_calls_total', 'System calls that passed writes to io_uring'),
   logBytes: gauge('log_bytes', 'Total size of the partition logs on this broker', { perThread: true }),
   openFiles: gauge('open_files', 'Segment and index files open'),
-  damagedSegments: counter('damaged_segments_total', 'Segments found damaged on disk'),
+  damagedSegments: counter(
+    'damaged_segments_total',
+    'Segments found damaged on disk, and logs that had to be copied again'
+  ),
   repairedSegments: counter('repaired_segments_total', 'Damaged segments that were repaired'),
   unrepairedSegments: gauge('unrepaired_segments', 'Segments that are known to be damaged, and are not repaired yet'),
   expiredRecords: counter('expired_records_total', 'Records deleted by retention'),
@@ -332,7 +335,7 @@ const byName = {
   elections: counter('elections_total', 'Raft elections started by replicas on this broker'),
   discoveryRegistered: gauge('discovery_registered', 'Whether other brokers can find this one in etcd'),
   discoveryFailures: counter('discovery_failures_total', 'Failed rounds of discovery requests to etcd'),
-  quarantinedPartitions: gauge('quarantined_partitions', 'Partitions not served because their log is damaged'),
+  quarantinedPartitions: gauge('quarantined_partitions', 'Partitions not served because of damage, loss or divergence'),
 
   producers: gauge('producers', 'Idempotent producers that this broker remembers, counted once in each partition'),
   pendingMessages: gauge('pending_messages', 'Delayed and half messages waiting in partitions that this broker leads'),

@@ -31,7 +31,7 @@ import { errorCode, type Disk, type FileStat, ignoreUnreadable } from './disk.ts
 import { RealDisk } from './real-disk.ts'
 import { type FolderLock, lockFolder } from './folder-lock.ts'
 import { probeFolder } from './folder-probe.ts'
-import { endRemovals } from './folder-removal.ts'
+import { endRemovals, logFolderName } from './folder-removal.ts'
 import { Reserve } from './reserve.ts'
 
 const formatVersion = 1
@@ -119,7 +119,7 @@ export class DataDirectory {
    * Creates the folder if it is missing, locks it, and reads or creates its identity.
    *
    * @throws FolderLockedError  another broker uses the folder
-   * @throws Error  the folder cannot be written to, or its identity file is damaged
+   * @throws Error  the folder cannot be written to, or its identity file is damaged, or missing beside logs
    */
   static async open (options: DataDirectoryOptions): Promise<DataDirectory> {
     const { path, random } = options
@@ -142,6 +142,8 @@ export class DataDirectory {
             ? `${identityPath} is damaged: keep the folder, and see docs/operations/damaged-data.md`
             : `a newer version of RingMQ has used ${path}: start that version, and keep the folder`
         )
+      } else if ((await disk.list(join(path, 'topics'))).some(name => logFolderName.test(name))) {
+        throw new Error(`${identityPath} is missing: put it back, or see docs/operations/damaged-data.md`)
       } else {
         identity = identityOf({ directoryId: uuidHex(random) })
         await writeChecked(disk, identityPath, formatVersion, encode(identity))

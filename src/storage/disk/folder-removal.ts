@@ -7,6 +7,8 @@ import { dirname, join } from 'node:path'
 import { type Disk, ignoreMissing } from './disk.ts'
 
 const ending = '.gone'
+/** Matches the name of a log's folder, and captures its topic id and its partition. */
+export const logFolderName = /^([0-9a-f]{32})-(\d+)$/
 
 /** Removes the folder of a log that is not open. The removal is durable on return. A missing folder is not an error. */
 export async function removeLogFolder (disk: Disk, directory: string): Promise<void> {

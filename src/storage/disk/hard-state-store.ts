@@ -94,6 +94,8 @@ export async function readVotedGroups (disk: Disk, folder: string): Promise<Read
 export class HardStateStore {
   /** How many damaged bytes {@link open} skipped. Invalid bytes at the very end of the file are not counted. */
   damagedBytes = 0
+  /** Whether {@link open} has created the file. */
+  isNew = false
   /** Whether {@link open} found the file's end garbled, not just cut short. Only power loss or damage does that. */
   #hadGarbledTail = false
   readonly #disk: Disk
@@ -123,7 +125,8 @@ export class HardStateStore {
     await disk.makeFolder(folder)
     const path = join(folder, 'hard-state')
     const states = new Map<string, HardState>()
-    const bytes = await readWhole(disk, path) ?? new Uint8Array(0)
+    const found = await readWhole(disk, path)
+    const bytes = found ?? new Uint8Array(0)
     const { size, damagedBytes } = decodeEntries(bytes, states)
     // Make the content durable before Raft relies on it. After a kill it may be only in the page cache, and after a
     // failed sync no later sync would write it. So replace the file, or rewrite it in place if the disk is full.
@@ -140,6 +143,7 @@ export class HardStateStore {
     }
     const store = new HardStateStore(disk, path, states, file, size)
     store.damagedBytes = damagedBytes
+    store.isNew = found === undefined
     store.#hadGarbledTail = !isCutShort(bytes.subarray(size))
     store.#mustRewrite = damagedBytes > 0
     return store

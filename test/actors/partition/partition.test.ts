@@ -111,7 +111,6 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
         creditTo: () => {
           throw new Error('the partition has no followers')
         },
-        alwaysSynced: true,
         onElection: () => {},
         onDamage: () => {},
         repair: { repairs: new ThreadRepairs(systemClock), hasMetadata: () => true, onRepair: () => {} }

@@ -160,6 +160,12 @@ t.test('what a power loss takes from a segment is no damage while its journal ex
   t.match(await inspect(crashed), { code: 8, stdout: /DAMAGED: .* which is missing from .*DAMAGED at \d+: no batch/s })
 })
 
+t.test('give-up takes only a log that the broker has had', async t => {
+  t.match(await runHere(t, ['log', 'give-up', `${folder}9`]), { stderr: /is not the folder of a partition/ })
+  t.match(await runHere(t, ['log', 'give-up', folder]), { code: 0, stdout: /at its next start/ })
+  t.ok(readdirSync(join(dataDir, 'topics')).some(name => name.endsWith('-0.given-up')))
+})
+
 t.test('a compacted log shows its gaps, compaction entries and progress', async t => {
   const compacted = join(dataDir, 'compacted')
   mkdirSync(compacted)

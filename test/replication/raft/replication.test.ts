@@ -362,6 +362,16 @@ t.test('7: a follower that was reset is established only when it has caught up',
   t.same([raft.highWatermark, raft.established], [6, true])
 })
 
+t.test('7: a reset never replaces entries that the follower knows to be committed', async t => {
+  const group = new Group([1, 2, 3], clockless)
+  group.elect(1).propose('a', 5)
+  group.run(6)
+  const { raft, self: to } = group.at(3)
+  const [term, offset] = [raft.term + 1 as Term, 5 as Offset]
+  const reset = { from: 2 as MemberId, to, term, offset, previousTerm: term, highWatermark: offset }
+  t.throws(() => raft.step({ kind: 'reset-log', ...reset, state: new Uint8Array(0) }), /never truncated: 4/)
+})
+
 t.test('7: a follower that is too far behind starts from a snapshot, and a newer one does not reset it again', async t => {
   const group = new Group([1, 2, 3], clockless)
   const leader = group.elect(1)

@@ -242,10 +242,12 @@ export class Node<State extends DerivedState = DerivedState> {
       const markers = new LogLossMarkers(disk, directory, error => {
         this.crashes.push(error as Error)
       })
-      if (await markers.isDiverged()) {
+      const verdict = await markers.readVerdict()
+      if (verdict === 'diverged' && config.flush === 'always') throw new Error('committed entries are never given up')
+      if (verdict !== undefined) {
         await markers.write('surely')
         await disk.removeFolder(directory)
-        await markers.removeDiverged()
+        await markers.removeVerdict()
       }
       const isLost = (await disk.list(directory)).length === 0 &&
         (await readVotedGroups(disk, '/data/meta')).has(group)
@@ -306,7 +308,6 @@ export class Node<State extends DerivedState = DerivedState> {
           if (this.starts === own) this.isBehind = isBehind
         },
         logLoss: options.logLoss?.(this) ?? loss,
-        alwaysSynced: config.flush === 'always',
         markers,
         acceptsLoss: options.acceptsLoss,
         isMarked: loss !== undefined,

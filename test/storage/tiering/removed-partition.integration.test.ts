@@ -1,9 +1,9 @@
-/** The only folder of a tiered partition is removed, and producers soon pass the offsets that the archive has. */
+/** The only folder of a tiered partition is given up, and producers soon pass the offsets that the archive has. */
 import { existsSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { retentionTiming } from '../../../src/actors/partition/maintenance.ts'
-import { temporaryFolder } from '../../broker/kit.ts'
+import { giveUpLog, temporaryFolder } from '../../broker/kit.ts'
 import { override } from '../../support/override.ts'
 import { until } from '../../support/until.ts'
 import { createTiered, fill, objectsIn, openTieredBroker, untilCold } from './kit.ts'
@@ -18,7 +18,7 @@ for (const isAway of [false, true]) {
     await untilCold([dataDir], id, (await fill(client, 'orders', 100))[0]!)
     await broker.close()
     const history = objectsIn(archiveStore)
-    rmSync(join(dataDir, 'topics', `${id}-0`), { recursive: true })
+    await giveUpLog(join(dataDir, 'topics', `${id}-0`))
 
     if (isAway) renameSync(archiveStore, away)
     let restarted = await openTieredBroker(t, { archiveStore, dataDir })
