@@ -60,7 +60,7 @@ async function start ({ lacks, work, flags, threads = 1 }: Mechanism, isRemote: 
     ...isRemote ? [...network.wrapper(index), 'taskset', '--cpu-list', '0'] : [],
     ...[node!, '--require', join(import.meta.dirname, 'without.cjs'), ...words],
     ...`--bind-addr ${host} --bind-port ${port} --jobs-port 0 --log-flush os --thread-placement spread`.split(' '),
-    ...['--threads', String(threads), '--data-dir', folder]
+    ...['--threads', String(threads), '--data-dir', folder, '--security', 'off']
   ]
   const target = { brokers: [{ host, port }], credentials: {}, targetFlags: '' }
   const parsed = loadOptions('produce', { ...flags, duration: '1s', warmUp: threads > 1 ? '2s' : '400ms' }, 30_000)

@@ -31,7 +31,9 @@ x-settings: &settings
   RINGMQ_DEFAULT_REPLICATION_FACTOR: 3
   # Tiered topics keep their history in a volume that all brokers mount.
   RINGMQ_ARCHIVE_STORE: /archive
-  # The console needs no login here, so the ports are published only on the loopback address.
+  # Whoever reaches a broker can read and delete everything: the containers of this project, and the programs of this
+  # machine. The ports are therefore published only on the loopback address.
+  RINGMQ_SECURITY: "off"
   RINGMQ_HTTP_CONSOLE: "on"
 
 services:

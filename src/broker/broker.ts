@@ -10,7 +10,8 @@ import { closeRuntime } from './main/close-runtime.ts'
 import { awaitPartitions } from './main/await-partitions.ts'
 import { createLinkWindows } from '../replication/replica/catch-up/link-window.ts'
 import { shownSettings } from '../config/shown-settings.ts'
-import { brokerConfig, type BrokerConfig } from '../config/config.ts'
+import { brokerConfig, type BrokerConfig, ConfigError } from '../config/config.ts'
+import { startProblems } from '../config/start-problems.ts'
 import { listenersOf } from '../config/listeners.ts'
 import { registryAccessOf } from '../config/registry-settings.ts'
 import { formatAddress } from '../base/address.ts'
@@ -66,7 +67,6 @@ import {
   watchTokenKeys
 } from './security/main-security.ts'
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
-import { exposureWarning } from './log-lines/exposure.ts'
 import { logRuntimeEvents } from './watchdogs/runtime-events.ts'
 import { SavedFiles } from '../storage/disk/saved-files.ts'
 import type { RecordSecured } from './main/open-directory.ts'
@@ -120,6 +120,8 @@ export interface BrokerHooks {
 const gateway: ReactorSpec = { type: 'network' }
 /** How long the archive's thread may outlast a stop. */
 const stuckMs = 4000
+const migrateWarning = 'security.mode is migrate, so anonymous clients are still served and ACLs are not enforced; ' +
+  '"ringmq security status" shows what remains before --security on'
 
 /** A listener of a running broker. */
 export interface BoundListener {
@@ -168,6 +170,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const refusal = permissionProblem(wanted.dataDir)
   if (refusal !== undefined) throw new Error(refusal)
   const isGiven = (name: keyof typeof wanted): boolean => hooks.sources?.has(name) ?? settings[name] !== undefined
+  const problems = startProblems(wanted, isGiven)
+  if (problems.length > 0) throw new ConfigError(problems)
   const machine = thisMachine(undefined, wanted.memoryLimitBytes)
   const sizing = sizeBroker(wanted, isGiven, machine)
   const readBounds = watchBounds(sizing, machine)
@@ -525,8 +529,7 @@ async function findPlace (
     // Log the start only after the steps above have succeeded, so that a failure there prints nothing but its error.
     logger.info(startFields(version, sizing, listeners[0]!.port), 'RingMQ starts')
     if (directory !== undefined) logger.info(sizingFields(sizing), sizing.explanation)
-    const exposure = exposureWarning(config)
-    if (exposure !== undefined) logger.warn({}, exposure)
+    if (config.securityMode === 'migrate') logger.warn({}, migrateWarning)
     const options = {
       config,
       directory,

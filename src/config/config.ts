@@ -22,6 +22,7 @@ import {
   suspiciousValues,
   withoutEffect
 } from './setting.ts'
+import { startProblems } from './start-problems.ts'
 import { isWildcard, parseAddress } from '../base/address.ts'
 
 export { type BrokerConfig, ConfigError, type SettingName, settings }
@@ -73,6 +74,8 @@ export function loadConfig (sources: ConfigSources): LoadedConfig {
   }
   const mistakes = mistakenPlaces(settings, given)
   const config = check(given, [...problems, ...mistakes.problems])
+  const refusals = startProblems(config, name => given.has(name))
+  if (refusals.length > 0) throw new ConfigError(refusals)
   const places = new Map([...given].map(([name, { from }]) => [name as SettingName, from]))
   warnings.push(
     ...unknownVariables(sources.environment ?? {}),
@@ -83,14 +86,6 @@ export function loadConfig (sources: ConfigSources): LoadedConfig {
   )
   if (config.threadAddresses && config.threadPlacement === 'packed' && places.has('threadPlacement')) {
     warnings.push(`thread_placement (from ${places.get('threadPlacement')}) has no effect with thread_addresses`)
-  }
-  const bindAddr = given.get('bindAddr')
-  if (bindAddr !== undefined && String(bindAddr.value).trim() === '') {
-    warnings.push(
-      `${
-        bindAddr.typed ?? settings.bindAddr.key
-      }: empty, so the broker listens on all networks; if that is intended, write 0.0.0.0`
-    )
   }
   return { config, given: places, warnings }
 }

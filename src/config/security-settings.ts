@@ -27,8 +27,9 @@ export const securitySettings = {
     'off',
     oneOf('off', 'migrate', 'on'),
     '`on` requires TLS and a login, and denies what no ACL allows; ' +
-      '`migrate` also accepts plaintext and anonymous clients, and logs what `on` would deny',
-    { short: 'security' }
+      '`migrate` also accepts plaintext and anonymous clients, and logs what `on` would deny. ' +
+      'It must be set if the broker listens beyond the loopback address, or has another `security.*` setting',
+    { short: 'security', shownDefault: 'unset, which is like off' }
   ),
   securityDir: setting(
     'security.dir',

@@ -177,20 +177,16 @@ const canonical = (text: string): string => {
   return address === undefined ? text : formatAddress(address)
 }
 const addressShape = v.check((text: string) => parseAddress(text) !== undefined)
-/** A host without a port. Brackets around an IPv6 address are removed, and an empty value becomes `empty`. */
-const host = (isAllowed: (host: string) => boolean, allowed: string, empty = ''): Kind<string> => ({
+/** A host without a port. Brackets around an IPv6 address are removed. */
+const host = (isAllowed: (host: string) => boolean, allowed: string): Kind<string> => ({
   schema: prepared(
-    value => typeof value === 'string' ? value.trim().replace(/^\[([\da-f:.]+)\]$/i, '$1') || empty : value,
+    value => typeof value === 'string' ? value.trim().replace(/^\[([\da-f:.]+)\]$/i, '$1') : value,
     v.pipe(v.string() as v.GenericSchema<unknown, string>, v.check(isAllowed))
   ),
   allowed,
   place: 'address'
 })
-export const bindHost = host(
-  isHost,
-  'an IP address or host name, without port; empty: 0.0.0.0, all networks',
-  '0.0.0.0'
-)
+export const bindHost = host(isHost, 'an IP address or host name, without port; 0.0.0.0: all networks')
 const reachable = 'a host name or IP address that others can reach, so not 0.0.0.0 or ::'
 export const advertisedHost = host(
   text => text === '' || (isHost(text) && !isWildcard(text)),

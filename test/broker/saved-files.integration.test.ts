@@ -95,6 +95,7 @@ t.test('brokers that know each other by name, and listen on names, form their cl
             port: 0,
             threads: 1,
             loggingLevel: 'fatal',
+            securityMode: 'off',
             bindAddr: `clients${index}.mq.test`,
             advertisedAddr: '127.0.0.1',
             raftAddr: index === 0 ? `127.0.0.1:${port}` : endpoints[index]!,

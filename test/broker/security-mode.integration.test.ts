@@ -1,12 +1,10 @@
-/** The broker's security mode from the outside: the two commands that secure it, its data folder, and its warnings. */
+/** The broker's security mode from the outside: the two commands that secure it, its data folder, and its refusals. */
 import { once } from 'node:events'
 import { existsSync, globSync, statSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import t from 'tap'
-import { brokerConfig } from '../../src/config/config.ts'
-import { exposureWarning } from '../../src/broker/log-lines/exposure.ts'
 import { type BrokerOptions, RingMQ } from '../../src/index.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { ringmq, startRingmq } from '../cli/kit.ts'
@@ -125,12 +123,13 @@ t.test('host ACLs apply to the client behind a proxy', async t => {
   t.match(String(await once(secured, 'data')), /^HTTP\/1\.1 200/, 'TLS begins after the header')
 })
 
-t.test('a broker warns if strangers can reach it', async t => {
-  const warning = (options: object): string | undefined => exposureWarning(brokerConfig(options))
-  t.equal(warning({ raftAddr: 'localhost:7001' }), undefined)
-  t.match(warning({ bindAddr: '0.0.0.0' }), /security is off.* 0\.0\.0\.0:9092, 0\.0\.0\.0:11300/)
-  t.match(warning({ raftAddr: '192.0.2.1:7001' }), '192.0.2.1:7001')
-  t.match(warning({ listeners: [{ name: 'outside', bind: '[::]:9093' }] }), '[::]:9093')
-  t.match(warning({ securityMode: 'migrate', securityDir: 'certs' }), 'ringmq security status')
-  t.equal(warning({ bindAddr: '0.0.0.0', securityMode: 'on', securityDir: 'certs' }), undefined)
+t.test('an embedded broker without a mode refuses other machines and a security folder, and makes no file', async t => {
+  const folder = await temporaryFolder(t)
+  for (const options of [{ bindAddr: '0.0.0.0' }, { securityDir: 'certs' }]) {
+    await t.rejects(openBroker(t, { dataDir: join(folder, 'data'), logDir: join(folder, 'logs'), ...options }), {
+      name: 'ConfigError',
+      message: /^security\.mode is not set/
+    })
+  }
+  t.strictSame(everythingIn(folder), [])
 })

@@ -88,6 +88,7 @@ t.test('flag over environment over file over default', async t => {
 
 t.test('a configuration as the original documents it is accepted', async t => {
   const { config } = loadConfig({
+    flags: { bindAddr: '127.0.0.1' },
     file: file(`
 node_id: "broker-1"
 bind_addr: "0.0.0.0"
@@ -175,7 +176,7 @@ t.test('an advertised address is one that clients can use', async t => {
   for (const host of ['broker-1.example.net', '10.0.0.5', 'under_score', 'fe80::1%eth0', '::1', '']) {
     t.equal(loadConfig({ flags: { advertisedAddr: host } }).config.advertisedAddr, host)
   }
-  t.equal(loadConfig({ flags: { advertisedAddr: '[::1]', bindAddr: '[::]' } }).config.advertisedAddr, '::1')
+  t.equal(loadConfig({ flags: { advertisedAddr: '[::1]', bindAddr: '[::1]' } }).config.advertisedAddr, '::1')
   for (const host of [
     'PLAINTEXT://localhost:9092',
     'PLAINTEXT://localhost',
@@ -200,12 +201,10 @@ t.test('an advertised address is one that clients can use', async t => {
 })
 
 t.test('empty variables', async t => {
-  const { config, warnings } = loadConfig({ environment: { RINGMQ_BIND_ADDR: '', RINGMQ_LOG_DIR: '' } })
-  t.equal(config.bindAddr, '0.0.0.0')
-  t.match(warnings, [/^RINGMQ_BIND_ADDR: empty, so the broker listens on all networks/])
-  t.match(problemsOf(() => loadConfig({ environment: { RINGMQ_DATA_DIR: '' } })), [
-    /^RINGMQ_DATA_DIR: "" is not allowed/
-  ])
+  t.equal(loadConfig({ environment: { RINGMQ_LOG_DIR: '' } }).config.logDir, '')
+  for (const variable of ['RINGMQ_BIND_ADDR', 'RINGMQ_DATA_DIR']) {
+    t.match(problemsOf(() => loadConfig({ environment: { [variable]: '' } })), [`${variable}: "" is not allowed`])
+  }
 })
 
 t.test('a home folder that nobody expands is told', async t => {

@@ -156,3 +156,27 @@ t.test('other machines get the console only with a login, or if the settings say
   t.equal(listeners({ bindAddr: '0.0.0.0' })[0]!.http, 'monitoring')
   t.match(problemOf(() => brokerConfig({ httpHosts: 'https://mq.example.com' })), /a host name with an optional port/)
 })
+
+t.test('without a mode, no port is open to other machines, and no setting pretends to secure one', async t => {
+  const cases: Array<[Options, RegExp]> = [
+    [{ bindAddr: '0.0.0.0' }, /reaches 0\.0\.0\.0:9092, 0\.0\.0\.0:11300 /],
+    [{ bindAddr: 'mq.example' }, /reaches mq\.example:9092/],
+    [{ raftAddr: '192.0.2.1:7001' }, /reaches 192\.0\.2\.1:7001 /],
+    ...['kafka', 'jobs', 'http'].map((protocol): [Options, RegExp] => [
+      { listeners: [{ name: 'outside', protocol, bind: '[::]:9093' }] },
+      /reaches \[::]:9093 /
+    ]),
+    [{ securityDir: 'certs' }, /despite security\.dir\./],
+    [{ securitySuperUsers: 'User:anna' }, /despite security\.super_users\./],
+    [oauth, /despite security\.oauth\.issuer, /],
+    [{ listeners: [{ name: 'default', auth: 'plain' }] }, /despite listener default\./]
+  ]
+  const outcomeOf = (flags: Options = {}): string => problemOf(() => loadConfig({ flags }))
+  for (const [flags, expected] of cases) {
+    t.match(outcomeOf(flags), expected)
+    t.match(outcomeOf(flags), /--security on.*--security off/)
+    t.equal(outcomeOf({ ...flags, securityMode: 'off' }), 'accepted')
+    t.equal(outcomeOf({ ...flags, ...on }), 'accepted')
+  }
+  t.equal(outcomeOf({ bindAddr: '::1', raftAddr: 'localhost:7001', securityDir: '' }), 'accepted')
+})

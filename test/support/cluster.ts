@@ -138,7 +138,8 @@ export class Cluster {
       flags: [...this.#flags(node), ...flags],
       wrapper: network.wrapper(index),
       node: this.#options.node,
-      ...env === undefined ? {} : { env },
+      // Unlike a flag, the variable yields to the mode that a test sets, and the oldest releases ignore it.
+      env: { ...network.kind === 'namespaces' && { RINGMQ_SECURITY: 'off' }, ...env },
       ...root === undefined ? {} : { root }
     })
     network.runs(index, node.process.pid)

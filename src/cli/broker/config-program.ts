@@ -10,7 +10,7 @@ export function addConfigCommands (program: Command): void {
   )
     .addHelpText(
       'after',
-      examples('config check broker.yaml', 'config check broker.yaml --raft-addr 10.0.0.5:7001') +
+      examples('config check broker.yaml', 'config check broker.yaml --raft-addr 127.0.0.1:7001') +
         '\nEnvironment variables and flags apply as they do when a broker starts.'
     )
     .action(async (file: string, flags: BrokerFlags) => (await import('./config-commands.ts')).checkConfig(file, flags))

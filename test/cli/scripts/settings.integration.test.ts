@@ -22,10 +22,11 @@ interface Loaded {
 }
 
 const fileOf = ({ key }: Setting, value: string) => ({ name: 'file', text: JSON.stringify({ [key]: value }) })
+const flags = { securityMode: 'off' }
 const brokerSources = (name: broker.SettingName): Array<(value: string) => Loaded> => [
-  value => broker.loadConfig({ flags: { [name]: value } }),
-  value => broker.loadConfig({ environment: { [broker.settingVariable(name)]: value } }),
-  value => broker.loadConfig({ file: fileOf(broker.settings[name], value) })
+  value => broker.loadConfig({ flags: { ...flags, [name]: value } }),
+  value => broker.loadConfig({ flags, environment: { [broker.settingVariable(name)]: value } }),
+  value => broker.loadConfig({ flags, file: fileOf(broker.settings[name], value) })
 ]
 const clientSources = (name: string, setting: Setting): Array<(value: string) => Loaded> => [
   value => loadClient({ [name]: value }, undefined, {}),
@@ -89,7 +90,7 @@ for (const { name, setting, sources } of all.filter(({ name, setting }) => setti
           const value = mistakes[mistake](good)
           const report = reportOf(() => load(value))
           const isNamed = report !== usual && [setting.key, 'RINGMQ_', '--'].some(word => report.includes(word))
-          const mayWarn = value.trim() === '' && ['bindAddr', 'brokerAddrs'].includes(name)
+          const mayWarn = value.trim() === '' && name === 'brokerAddrs'
           return !isIntended(mistake, value) && !(isNamed && (mayWarn || !report.startsWith('warning')))
         }),
         []

@@ -26,7 +26,7 @@ const defaults = brokerConfig()
 const fileOf = (text: string) => ({ name: 'file.yaml', text })
 
 function dumpsOf (sources: ConfigSources): string {
-  const { config, given, warnings } = loadConfig(sources)
+  const { config, given, warnings } = loadConfig({ ...sources, flags: { securityMode: 'off', ...sources.flags } })
   listenersOf(config)
   return JSON.stringify([warnings, changedSettings(config, defaults), shownSettings(config, given, defaults)])
 }

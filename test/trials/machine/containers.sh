@@ -1,5 +1,5 @@
 # The parts that build the image, and run it in the ways in which people run containers.
-broker=(ringmq broker --advertised-addr localhost --http-console on)
+broker=(ringmq broker --security off --advertised-addr localhost --http-console on)
 
 build_image() {
   docker image inspect ringmq > /dev/null 2>&1 && return
@@ -113,7 +113,8 @@ part_bind_mount() {
 }
 
 part_no_flags() {
-  start --hostname mq ringmq && check 'it advertises its host name' ' at mq:9092' kcat -L -b localhost:9092 -m 60
+  build_image; check 'it needs a security mode' 'add --security off' fails once ringmq
+  start --hostname mq --env RINGMQ_SECURITY=off ringmq && check 'it advertises its host name' ' at mq:9092' kcat -L -b localhost:9092 -m 60
   remove
 }
 
