@@ -332,7 +332,8 @@ export const settings = {
     'http.hosts',
     '',
     listOf(webHost),
-    "Further host names under which browsers reach the console, such as a proxy's"
+    "Further host names under which browsers reach the console, such as a proxy's. On the loopback address, " +
+      "`/metrics` and `/cluster/status` need them too, unless they require a login"
   ),
 
   raftAddr: setting(

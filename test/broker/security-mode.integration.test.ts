@@ -1,6 +1,6 @@
 /** The broker's security mode from the outside: the two commands that secure it, its data folder, and its refusals. */
 import { once } from 'node:events'
-import { existsSync, globSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, globSync, statSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
@@ -8,6 +8,7 @@ import t from 'tap'
 import { type BrokerOptions, RingMQ } from '../../src/index.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { ringmq, startRingmq } from '../cli/kit.ts'
+import { send } from '../console/http-kit.ts'
 import { fromDocumentationHost } from '../net/proxy-headers.ts'
 import { openSecuredBroker, securityFolder } from '../security/kit.ts'
 import { Brokers } from '../support/brokers.ts'
@@ -56,14 +57,16 @@ t.test('a data folder through the modes', async t => {
     await createTopic(client, name)
     t.equal((await append(client, name, 0, batchOf(['a']))).errorCode, 0)
   }
-  const readable = (): string[] => everythingIn(dataDir).filter(path => (statSync(path).mode & 0o077) !== 0)
+  const readable = (mask = 0o077): string[] =>
+    [dataDir, ...everythingIn(dataDir)].filter(path => (statSync(path).mode & mask) !== 0)
   const umask = process.umask(0o022)
   t.teardown(() => process.umask(umask))
 
   await withTopic('before', {})
-  t.ok(readable().length > 5)
-  await withTopic('after', folder.brokerOptions('migrate'))
-  t.same(readable(), [], 'old and new files are private')
+  t.same(readable(), [], 'files are private without security')
+  for (const path of readable(0o700)) chmodSync(path, 0o755)
+  await withTopic('after', {})
+  t.same(readable(), [], 'so are those that an earlier version has left')
 
   await (await openSecuredBroker(t, folder, options)).close()
   await t.rejects(openBroker(t, options), /--lower-security/)
@@ -132,4 +135,16 @@ t.test('an embedded broker without a mode refuses other machines and a security 
     })
   }
   t.strictSame(everythingIn(folder), [])
+})
+
+t.test('on the loopback address, only the probes respond to a foreign host name without a login', async t => {
+  const { address } = await openBroker(t, { httpHosts: 'proxy.example', advertisedAddr: 'mq.example' })
+  const statuses = async (host: string): Promise<number[]> =>
+    await Promise.all(
+      ['/health', '/metrics', '/cluster/status'].map(async path =>
+        (await send(address, path, { headers: { host } })).status
+      )
+    )
+  t.strictSame(await statuses('evil.example'), [200, 421, 421])
+  for (const host of ['localhost:1', 'proxy.example', 'mq.example']) t.strictSame(await statuses(host), [200, 200, 200])
 })

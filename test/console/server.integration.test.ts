@@ -154,6 +154,7 @@ t.test('a foreign origin or host reaches no route', async t => {
   }
   t.equal(await status({ host: 'evil.example@localhost' }), 400)
   t.equal((await send(address, '/ui', { headers: { host: 'evil.example' } })).status, 421)
+  t.equal((await send(address, '/api/v1/logout', { method: 'POST', headers: { host: 'evil.example' } })).status, 421)
   t.same(seen, [])
 
   // A forwarded port differs from the broker's, and a proxy may end TLS or replace the host.

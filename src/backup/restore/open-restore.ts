@@ -8,11 +8,10 @@ export function openRestore (
   options: Omit<RestoringStartOptions, 'disk' | 'openStore' | 'openArchive'>,
   poolSize: number
 ): RestoringStart {
-  const { securityMode, restoreFrom } = options.config
   return new RestoringStart({
     ...options,
-    disk: new RealDisk(diskQuotas(poolSize, 1), undefined, { isPrivate: securityMode !== 'off' }),
-    openStore: async () => await openStore(restoreFrom),
+    disk: new RealDisk(diskQuotas(poolSize, 1)),
+    openStore: async () => await openStore(options.config.restoreFrom),
     openArchive: openStore
   })
 }

@@ -55,8 +55,7 @@ export class Survivor {
   /** @throws BackupError  if the folder holds no cluster's data, or is in use */
   static async open (
     path: string,
-    { disk = new RealDisk(undefined, undefined, { isPrivate: true }), lock = true }: { disk?: Disk, lock?: boolean } =
-      {}
+    { disk = new RealDisk(), lock = true }: { disk?: Disk, lock?: boolean } = {}
   ): Promise<Survivor> {
     const metadata = join(path, 'topics', keyOf({ topicId: metadataTopicId, partition: 0 }))
     if (await disk.stat(join(path, 'meta', 'identity')) === undefined && (await disk.list(metadata)).length === 0) {

@@ -28,21 +28,20 @@ export interface LogFileOptions {
   /** The age at which a rotated file is deleted; 0 means never. */
   readonly maxAgeMs: number
   readonly compress: boolean
-  /** The mode of the folder, if it must be created. */
-  readonly folderMode?: number | undefined
 }
 
 const checkMs = 1000
 const settledMs = 10 * checkMs
 
 /**
- * Creates the folder and the file. Returns the mode for this file and its successors. A private one is for its owner
- * alone, unless the folder has the set-group-ID bit, with which operators share a folder with a log collector.
+ * Creates the file, and a private folder if there is none. Returns the mode for this file and its successors. A private
+ * file is for its owner alone, unless the folder has the set-group-ID bit, with which operators share a folder with a
+ * log collector.
  * @throws if either cannot be created, so that the user sees the error at startup
  */
-export function prepareLogFile ({ path, folderMode }: LogFileOptions, isPrivate = false): number {
+export function prepareLogFile ({ path }: LogFileOptions, isPrivate = false): number {
   try {
-    makeFolder(dirname(path), folderMode)
+    makeFolder(dirname(path), 0o700)
     const mode = !isPrivate ? 0o666 : (statSync(dirname(path)).mode & 0o2000) === 0 ? 0o600 : 0o640
     closeSync(openSync(path, 'a', mode))
     return mode

@@ -51,7 +51,6 @@ interface LoggingSettings {
   readonly loggingMaxBackups: number
   readonly loggingMaxAgeMs: number
   readonly loggingCompress: boolean
-  readonly securityMode: string
 }
 
 export function loggerOptions (config: LoggingSettings): LoggerOptions {
@@ -70,8 +69,7 @@ export function loggerOptions (config: LoggingSettings): LoggerOptions {
         maxBytes: config.loggingMaxBytes,
         maxBackups: config.loggingMaxBackups,
         maxAgeMs: config.loggingMaxAgeMs,
-        compress: config.loggingCompress,
-        folderMode: config.securityMode === 'off' ? undefined : 0o700
+        compress: config.loggingCompress
       }
   }
 }

@@ -22,7 +22,6 @@ export interface HelperSetup {
   readonly pointerPath: string | undefined
   readonly clusterId: string
   readonly poolSize: number
-  readonly isPrivate: boolean
   readonly metrics: SharedArrayBuffer
   readonly memoryBoard: SharedArrayBuffer
 }
@@ -43,7 +42,7 @@ export async function run (
 }
 
 function openService (
-  { version, url, pointerPath, clusterId, poolSize, isPrivate, metrics: words, memoryBoard }: HelperSetup
+  { version, url, pointerPath, clusterId, poolSize, metrics: words, memoryBoard }: HelperSetup
 ): ArchiveService {
   checkVersion(version)
   lowerThreadPriority()
@@ -64,7 +63,7 @@ function openService (
     later: nodeScheduler.later,
     metrics: counters,
     isMemoryShort: () => board.spareBytes < chunksBytesMax,
-    disk: new RealDisk({ syncsMax: 1, readsMax: 1, restMax: 1 }, undefined, { isPrivate }),
+    disk: new RealDisk({ syncsMax: 1, readsMax: 1, restMax: 1 }),
     random: cryptoRandom,
     clock: systemClock
   })

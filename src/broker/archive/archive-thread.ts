@@ -26,7 +26,6 @@ export class ArchiveThread implements ArchiveHelper {
   /** The broker must have a store. */
   constructor (init: ReactorInit, flags: NodeFlags = threadFlags()) {
     const { config, broker: { clusterId }, poolSize, metrics, memoryBoard } = init
-    const isPrivate = config.securityMode !== 'off'
     const pointerPath = config.archiveStore === '' ? undefined : storePointerOf(config.dataDir)
     this.#setup = {
       version,
@@ -34,7 +33,6 @@ export class ArchiveThread implements ArchiveHelper {
       pointerPath,
       clusterId,
       poolSize,
-      isPrivate,
       metrics,
       memoryBoard
     }

@@ -23,7 +23,7 @@ export async function keepTokenKeys (
   firstLoad: Promise<void>,
   { logger, signal }: ReloadDependencies
 ): Promise<void> {
-  const disk = new RealDisk(undefined, undefined, { isPrivate: true })
+  const disk = new RealDisk()
   const path = join(dataDir, 'meta', 'token-keys')
   const warn = ({ message }: Error): undefined => {
     logger.warn({ path, reason: message }, "the copy of the token issuer's keys cannot be read or written")

@@ -42,11 +42,10 @@ const recordText = 'This broker has run with security.mode on. A start with a lo
 
 /** @throws Error  as {@link DataDirectory.open}, or if `security.mode` was lowered without confirmation */
 export async function openDirectory (options: OpenDirectoryOptions): Promise<OpenedDirectory> {
-  const { config: { dataDir, securityMode, archiveStore = '', raftAddr = '' }, poolSize, threads, logger } = options
-  const isPrivate = securityMode !== 'off'
+  const { config: { dataDir, archiveStore = '', raftAddr = '' }, poolSize, threads, logger } = options
   // Disk errors are logged only once the folder is open. An earlier one aborts the start, which reports it anyway.
   let isOpen = false
-  const disk = reportingDisk(new RealDisk(diskQuotas(poolSize, threads), undefined, { isPrivate }), {
+  const disk = reportingDisk(new RealDisk(diskQuotas(poolSize, threads)), {
     error: (...line) => isOpen && logger.error(...line)
   })
   if (archiveStore !== '' || (raftAddr !== '' && await disk.stat(defaultArchiveFolder(dataDir)).catch(() => {}))) {
@@ -55,7 +54,7 @@ export async function openDirectory (options: OpenDirectoryOptions): Promise<Ope
   const directory = await DataDirectory.open({ path: dataDir, disk, random: cryptoRandom, lock: true })
   try {
     const recordSecured = await recordMode(disk, directory, options)
-    const failure = isPrivate ? await makePrivate(dataDir) : undefined
+    const failure = await makePrivate(dataDir)
     if (failure !== undefined) {
       logger.warn(
         { reason: failure.message },

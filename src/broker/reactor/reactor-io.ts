@@ -157,7 +157,6 @@ export function nodeIo (context: ThreadContext<ReactorInit>, clock: Clock = syst
       ? new MemoryDisk(clock)
       : reportingDisk(
         new RealDisk(diskQuotas(init.poolSize, poolSharers), descriptors, {
-          isPrivate: config.securityMode !== 'off',
           allowsDirect: config.io === 'auto',
           allocate: config.io === 'auto' ? openAllocate() : undefined
         }),

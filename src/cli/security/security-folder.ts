@@ -3,7 +3,7 @@
  * the CA's key nor the administrator's password.
  */
 import { createPrivateKey, randomBytes } from 'node:crypto'
-import { existsSync } from 'node:fs'
+import { appendFileSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
@@ -37,6 +37,19 @@ export const securityPaths = (dir: string) => ({
   crl: join(dir, 'broker', 'crl.pem')
 })
 
+/** The secrets are named one by one, and appended, because the folder may hold other files and their rules. */
+const ignoredByGit = `
+# The secrets of RingMQ
+/admin.password
+/broker/
+/ca.key
+/client.properties
+/clients/
+/next-ca.key
+/next.secret
+/retired/
+`
+
 /** Every broker certificate covers these hosts, because the default advertised address and health probes use them. */
 const loopbackHosts = ['localhost', '127.0.0.1', '::1']
 
@@ -67,6 +80,7 @@ export async function initSecurity (dir: string, hosts: readonly string[]): Prom
     { path: paths.clusterSecret, text: `${newClusterSecret()}\n` },
     { path: paths.adminScram, text: await verifiers(password) }
   ], 'name another folder, or use security renew to change the hosts')
+  appendFileSync(join(dir, '.gitignore'), ignoredByGit)
 }
 
 /** Issues the certificate that all brokers share. The default validity stays below Apple's limit of 825 days. */

@@ -1,5 +1,6 @@
 /** Collects the data for /health, /metrics and /cluster/status from the counters of all threads and the gateway. */
 import { noNode } from '../../actors/controller/messages.ts'
+import { type HostPort, isLoopback } from '../../base/address.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { holdsDeadLetters } from '../../protocol/domain/dead-letters.ts'
 import { type Metric, metrics } from '../../runtime/metrics/metrics.ts'
@@ -18,6 +19,7 @@ import {
 import { settingsInForce } from '../gateway/retry-owners.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { monitorHost, type MonitorResponded } from '../gateway/monitor-queries.ts'
+import { hostProblem, listedHosts } from './console/browser-safety.ts'
 import { GroupLagReader } from './group-lag.ts'
 import { type Health, type Readiness, healthOf, readinessOf } from './health.ts'
 import type { GuardedRequest, Rejection } from './http-guard.ts'
@@ -31,7 +33,7 @@ const monitorMsMax = 1000
 
 export interface PageOptions {
   readonly config: BrokerConfig
-  readonly broker: { readonly nodeId: number, readonly clusterId: string }
+  readonly broker: HostPort & { readonly nodeId: number, readonly clusterId: string }
   readonly isAlone: boolean
   readonly threads: number
   readonly metrics: SharedArrayBuffer
@@ -98,8 +100,14 @@ export class BrokerPages implements HttpPages {
   }
 
   async guard (request: GuardedRequest): Promise<Rejection | undefined> {
-    if (this.#options.config.securityMode === 'off') return undefined
-    const { logins, rights, audit } = this.#gateway
+    const { config, broker } = this.#options
+    const { logins, rights, audit, metadata } = this.#gateway
+    // A port that was opened to other machines may be scraped under any name.
+    if (request.listener.login !== 'required' && isLoopback(request.listener.bind.host)) {
+      const problem = hostProblem(request.host, listedHosts(config.httpHosts, config.httpPublicUrl), { broker, metadata })
+      if (problem !== undefined) return { status: problem.status, error: problem.detail }
+    }
+    if (config.securityMode === 'off') return undefined
     const { guard } = await import('./http-guard.ts')
     return await guard(request, { logins: logins!, rights: rights!, audit })
   }

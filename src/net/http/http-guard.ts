@@ -21,11 +21,12 @@ export interface GuardedRequest {
   readonly connection: Pick<Connection, 'remote' | 'channel'>
   readonly listener: ListenerConfig
   readonly path: string
+  readonly host: string | undefined
   readonly authorization: string | undefined
 }
 
 export interface Rejection {
-  readonly status: 401 | 403 | 503
+  readonly status: number
   readonly error: string
   /** The values of the `WWW-Authenticate` header. */
   readonly challenges?: readonly string[]

@@ -219,8 +219,8 @@ export class HttpServer {
     if (listener.tls === 'required' && !connection.channel.isTls) {
       return jsonPage(403, { error: 'this port serves only /health and /ready without TLS; use https' })
     }
-    const { authorization } = request.headers
-    const rejection = await this.#pages.guard({ connection, listener, path, authorization })
+    const { host, authorization } = request.headers
+    const rejection = await this.#pages.guard({ connection, listener, path, host, authorization })
     if (rejection === undefined) return await route.render(this.#pages)
     if (rejection.challenges !== undefined) response.setHeader('www-authenticate', rejection.challenges)
     return jsonPage(rejection.status, { error: rejection.error })

@@ -1,11 +1,11 @@
-/** Takes the permissions of other users away from a data folder that was written while security was off. */
+/** Takes the permissions of other users away from a data folder that was copied, or written by a version before 0.8.0. */
 import { chmod, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { privateModes } from './disk.ts'
 import { hasFileModes } from './systems.ts'
 
 /** The names expected in a data folder. Any other name means that the folder is also used for something else. */
-const ownNames = new Set(['lock', 'lost+found', 'meta', 'topics'])
+const ownNames = new Set(['archive', 'lock', 'lost+found', 'meta', 'topics'])
 
 /**
  * Gives folders mode 0700 and files 0600. The data folder itself is changed only if it holds nothing else, because it

@@ -29,7 +29,6 @@ import { OpenOperations } from './open-operations.ts'
 import { type Allocate, exact, type NodeDone, type Quotas, RealFile, statOf, underQuota } from './real-file.ts'
 import { blockBytesOf, ifFoldersSync, isLinux, isUnsupported, isWindows } from './systems.ts'
 
-const usualModes = { file: 0o644, folder: 0o777 }
 /** Saves the cost of an error for a missing file. Older versions of Node.js report one all the same. */
 const ifExists = { ...exact, throwIfNoEntry: false } as const
 
@@ -70,22 +69,20 @@ export class RealDisk implements Disk {
   readonly #quotas: Quotas
   readonly #descriptors: Descriptors
   readonly #briefFiles: IoQuota
-  readonly #modes: typeof privateModes
   readonly #allowsDirect: boolean
   readonly #allocate: Allocate | undefined
   /** For each folder that is being synced: that sync, and the next one if it is wanted. */
   readonly #folderSyncs = new Map<string, { readonly running: Promise<void>, next?: Promise<void> }>()
 
-  /** `isPrivate` limits new files and folders to their owner. `allowsDirect` lets writes bypass the page cache. */
+  /** `allowsDirect` lets writes bypass the page cache. */
   constructor (
     quotas: DiskQuotas = diskQuotas(4, 1),
     descriptors = new Descriptors(Infinity),
-    { isPrivate = false, allowsDirect = false, allocate = undefined as Allocate | undefined } = {}
+    { allowsDirect = false, allocate = undefined as Allocate | undefined } = {}
   ) {
     this.#allocate = allocate
     this.#briefFiles = new IoQuota(descriptors.briefMax)
     this.#allowsDirect = allowsDirect
-    this.#modes = isPrivate ? privateModes : usualModes
     this.#descriptors = descriptors
     this.#quotas = {
       syncs: new IoQuota(quotas.syncsMax, this.operations),
@@ -145,7 +142,7 @@ export class RealDisk implements Disk {
 
   async #makeOneFolder (path: string): Promise<void> {
     try {
-      await this.#rest<void>(done => fs.mkdir(path, this.#modes.folder, error => done(error, undefined)))
+      await this.#rest<void>(done => fs.mkdir(path, privateModes.folder, error => done(error, undefined)))
     } catch (error) {
       // An existing folder does not always give EEXIST: for the root of a drive, Windows reports EPERM.
       const found = await this.#rest<fs.Stats>(done => fs.stat(path, done)).catch(() => undefined)
@@ -231,7 +228,7 @@ export class RealDisk implements Disk {
   async #open (path: string, flags: number): Promise<number> {
     for (let attempt = 1;; attempt++) {
       try {
-        return await this.#lookUp<number>(path, done => fs.open(path, flags, this.#modes.file, done))
+        return await this.#lookUp<number>(path, done => fs.open(path, flags, privateModes.file, done))
       } catch (error) {
         if (!isOutOfDescriptors(error) || attempt === descriptorAttemptsMax) throw error
       }

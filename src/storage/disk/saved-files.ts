@@ -22,7 +22,7 @@ export interface SavedFile<Value> {
 export class SavedFiles {
   readonly #dataDir: string
   readonly #logger: Logger
-  readonly #disk = new RealDisk(undefined, undefined, { isPrivate: true })
+  readonly #disk = new RealDisk()
   /** The newest content that each path still has to get. */
   readonly #unwritten = new Map<string, Buffer>()
   #state: 'unlocked' | 'open' | 'closed' = 'unlocked'

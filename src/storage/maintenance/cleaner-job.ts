@@ -21,14 +21,10 @@ let cleaning: Cleaning | undefined
 const lines: ErrorLine[] = []
 
 export async function map (
-  { limits, request, isPrivate }: {
-    readonly limits: CleaningLimits
-    readonly request: MapRequest
-    readonly isPrivate: boolean
-  }
+  { limits, request }: { readonly limits: CleaningLimits, readonly request: MapRequest }
 ): Promise<Mapped | Interrupted> {
   cleaning = new Cleaning(limits, {
-    disk: reportingDisk(new RealDisk(undefined, undefined, { isPrivate }), { error: (...line) => lines.push(line) }),
+    disk: reportingDisk(new RealDisk(), { error: (...line) => lines.push(line) }),
     clock: systemClock,
     sleep: async delayMs => delayMs >= 1 ? await realDelay(delayMs) : undefined
   })

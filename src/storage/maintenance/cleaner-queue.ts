@@ -29,8 +29,6 @@ export interface CleanerQueueOptions extends Pick<CleaningLimits, 'memoryBytes' 
     readonly memory?: MemoryBudget
   }
   readonly permits: SharedPermits
-  /** Whether the files that the compaction thread writes are readable only by their owner. */
-  readonly isPrivate?: boolean
 }
 
 interface Waiting {
@@ -117,7 +115,7 @@ export class CleanerQueue {
       return await (this.#pool ??= new Offload(offloadLimits)).run(url, step, data)
     }
     return {
-      map: request => run('map', { limits, request, isPrivate: this.#options.isPrivate === true }),
+      map: request => run('map', { limits, request }),
       copy: inputs => run('copy', inputs),
       end: async () => {
         for (const line of await run<ErrorLine[]>('end')) this.#options.io.log.logger.error(...line)

@@ -7,6 +7,7 @@ import { credentialsOf } from '../../../src/cli/profiles/profile.ts'
 import { findProfile } from '../../../src/cli/profiles/target.ts'
 import { hostsIn, parseHosts, readCertificate } from '../../../src/cli/security/certificate-hosts.ts'
 import { securityFolder } from '../../security/kit.ts'
+import { runProgram } from '../../support/process-stats.ts'
 import { runHere } from '../in-process.ts'
 
 const read = (path: string): string => readFileSync(path, 'utf8')
@@ -24,6 +25,15 @@ t.test('init keeps secrets private, and away from the brokers', async t => {
     t.strictSame(profile.brokers, ['b1.test:9093', '[fd00::1]:9092'])
     t.match(await credentialsOf(profile), { tls: { ca }, sasl: { username: 'admin', secret: { text: adminPassword } } })
   }
+})
+
+t.test('init keeps its secrets out of Git, beside the rules and files of a project', async t => {
+  const dir = t.testdir({ '.gitignore': 'notes', notes: '', 'shop.js': '' })
+  await runHere(t, ['security', 'init', dir, 'a'])
+  const git = async (...args: string[]) => await runProgram('git', ['-C', dir, ...args], { withinMs: 60_000 })
+  await git('init')
+  const { stdout } = await git('ls-files', '--others', '--exclude-standard')
+  t.strictSame(stdout.trim().split('\n'), ['.gitignore', 'ca.pem', 'profile.yaml', 'shop.js'])
 })
 
 t.test('init writes nothing if one of its files exists', async t => {

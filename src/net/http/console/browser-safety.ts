@@ -1,9 +1,15 @@
-/** Stops other web sites from using the console through a visitor's browser, by checking headers that browsers add. */
+/** Stops other web sites from using the broker through a visitor's browser, by checking headers that browsers add. */
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
+import { formatAddress, type HostPort } from '../../../base/address.ts'
+import type { MetadataCache } from '../../gateway/metadata-cache.ts'
 import type { Problem } from '../problem.ts'
 
 const shownLengthMax = 300
+
+/** Returns the host names under which proxies serve the broker, from `http.hosts` and `http.public_url`. */
+export const listedHosts = (hosts: readonly string[], publicUrl: string): readonly string[] =>
+  publicUrl === '' ? hosts : [...hosts, new URL(publicUrl).host]
 
 /**
  * Rejects a request that a page of another origin has caused, which stops cross-site request forgery.
@@ -36,18 +42,24 @@ export function originProblem (
 /**
  * Prevents DNS rebinding by rejecting a host name that a stranger could control. Its DNS record could point to this
  * broker after a page has loaded, and the browser would then take the broker for the page's own origin.
- * @param known  the broker's advertised names, and the setting `http.hosts`
+ * @param listed  the names from {@link listedHosts}. The advertised names of all brokers pass too.
  */
-export function hostProblem ({ host }: IncomingHttpHeaders, known: readonly string[]): Problem | undefined {
+export function hostProblem (
+  host: string | undefined,
+  listed: readonly string[],
+  { broker, metadata }: { readonly broker: HostPort, readonly metadata: Pick<MetadataCache, 'cluster'> }
+): Problem | undefined {
   // Only HTTP/1.0 allows a request without a Host header. Browsers always send it, so such a request is harmless.
   if (host === undefined) return undefined
   const name = nameOf(host)
   if (name === undefined) return { status: 400, detail: 'the header Host is not a host name or an IP address' }
   const isLocal = name.startsWith('[') || isIP(name) !== 0 || !name.includes('.') || name.endsWith('.localhost')
-  if (isLocal || known.some(other => nameOf(other) === name)) return undefined
+  if (isLocal) return undefined
+  const advertised = [broker, ...metadata.cluster.brokers.flatMap(other => [other, ...other.listeners ?? []])]
+  if ([...listed, ...advertised.map(formatAddress)].some(other => nameOf(other) === name)) return undefined
   return {
     status: 421,
-    detail: `without a login, the console is not served under the name ${name.slice(0, shownLengthMax)}; ` +
+    detail: `without a login, this page is not served under the name ${name.slice(0, shownLengthMax)}; ` +
       "use the broker's IP address, or add the name to its setting http.hosts"
   }
 }
