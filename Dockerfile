@@ -8,7 +8,8 @@ RUN npm install --global /tmp/ringmq.tgz @aws-sdk/client-s3@3.1194.0 && rm /tmp/
 RUN install --directory --owner node --group 0 --mode 775 /data /backups /archive
 # The user `node`. Kubernetes can verify runAsNonRoot only for a number.
 USER 1000
-ENV RINGMQ_BIND_ADDR=0.0.0.0 RINGMQ_DATA_DIR=/data
+# Flags, variables and a configuration file override these. With this address, a broker needs --security on or off.
+ENV RINGMQ_DEFAULT_BIND_ADDR=0.0.0.0 RINGMQ_DEFAULT_DATA_DIR=/data
 VOLUME /data
 EXPOSE 9092 11300
 ENTRYPOINT ["ringmq"]

@@ -135,12 +135,7 @@ export const settings = {
   ),
   messageMaxBytes: setting('message_max_bytes', 1048588, size(1, maxInt32), 'Maximum size of a record batch'),
   autoCreateTopics: setting('auto_create_topics', true, boolean, 'Create a topic when a client first requests it'),
-  numPartitions: setting(
-    'num_partitions',
-    1,
-    integer(1, 10_000),
-    'Default number of partitions of a new topic. `ringmq topic create` ignores it, and defaults to one partition'
-  ),
+  numPartitions: setting('num_partitions', 1, integer(1, 10_000), 'Default number of partitions of a new topic'),
   ...coordinatorSettings,
 
   logFlush: setting(
@@ -502,7 +497,8 @@ export const settings = {
     'compression_enabled',
     false,
     boolean,
-    'Set `compression.type` on new topics that do not specify it, so that the broker compresses uncompressed batches'
+    'Set `compression.type` on new topics that do not specify it, so that the broker compresses uncompressed batches',
+    { shownDefault: 'false, or true if compression_type is set' }
   ),
   compressionType: setting(
     'compression_type',
@@ -535,9 +531,8 @@ export const settings = {
   deduplicationMaxSize: setting(
     'deduplication_max_size',
     100000,
-    integer(1, maxInt32),
-    'Messages that a partition remembers for deduplication, unless the topic sets `ringmq.dedup.max`. Values above ' +
-      '500,000 count as 500,000'
+    integer(1, 500_000),
+    'Messages that a partition remembers for deduplication, unless the topic sets `ringmq.dedup.max`'
   )
 } as const satisfies Record<string, Setting>
 

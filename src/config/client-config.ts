@@ -54,7 +54,13 @@ export const clientSettings = {
     integer(-1, Number.MAX_SAFE_INTEGER),
     'Number of messages; -1: one when producing, all when consuming'
   ),
-  partitions: setting('command.partitions', 1, integer(1, 100_000), 'Partitions of a new topic'),
+  partitions: setting(
+    'command.partitions',
+    1,
+    integer(1, 100_000),
+    "Partitions of a new topic; if unset, the broker's default",
+    { shownDefault: 'unset' }
+  ),
   replicas: setting(
     'command.replicas',
     1,

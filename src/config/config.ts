@@ -1,11 +1,11 @@
 /**
  * Reads the values of the settings in broker-settings.ts, and checks them alone and together. Precedence: flag,
- * environment, file, default.
+ * environment, file, the image's default, default.
  */
 import { type BrokerConfig, type SettingName, settings } from './broker-settings.ts'
 import { type ConfigFile, readConfigFile } from './config-file.ts'
 import { coordinatorProblems } from './coordinator-settings.ts'
-import { settingHint } from './kafka-names.ts'
+import { kafkaHint, settingHint } from './kafka-names.ts'
 import { listenersOf } from './listeners.ts'
 import { monitorProblems } from './monitor-settings.ts'
 import { registryProblems } from './registry-settings.ts'
@@ -16,14 +16,13 @@ import {
   ConfigError,
   type Given,
   mistakenPlaces,
-  quoted,
   type Setting,
-  shownValue,
   suspiciousValues,
   withoutEffect
 } from './setting.ts'
 import { startProblems } from './start-problems.ts'
 import { isWildcard, parseAddress } from '../base/address.ts'
+import { editDistance, words } from '../base/text/nearest.ts'
 
 export { type BrokerConfig, ConfigError, type SettingName, settings }
 
@@ -39,6 +38,8 @@ const nameByVariable = new Map(settingNames.flatMap(name => {
   const { key, short = key } = settings[name]
   return [[variableOf(key), name], [variableOf(short), name]]
 }))
+/** The variables with which an image replaces a default. An empty one replaces nothing. */
+export const imageVariables = { bindAddr: 'RINGMQ_DEFAULT_BIND_ADDR', dataDir: 'RINGMQ_DEFAULT_DATA_DIR' } as const
 
 export interface ConfigSources {
   /** Values of flags by setting name. */
@@ -65,8 +66,7 @@ export function loadConfig (sources: ConfigSources): LoadedConfig {
   const given = sources.file === undefined
     ? new Map<string, Given>()
     : readConfigFile(sources.file, settings, problems, warnings, settingHint)
-  const inFile = new Map(given)
-  readEnvironment(sources.environment ?? {}, given, warnings)
+  readEnvironment(sources.environment ?? {}, given, problems, warnings)
   for (const [name, value] of Object.entries(sources.flags ?? {})) {
     if (value !== undefined) {
       given.set(name, { value, from: settingFlag(name as SettingName), typed: settingFlag(name as SettingName) })
@@ -78,15 +78,10 @@ export function loadConfig (sources: ConfigSources): LoadedConfig {
   if (refusals.length > 0) throw new ConfigError(refusals)
   const places = new Map([...given].map(([name, { from }]) => [name as SettingName, from]))
   warnings.push(
-    ...unknownVariables(sources.environment ?? {}),
-    ...overriddenLines(inFile, given, config),
     ...unusedSettings(places),
     ...mistakes.warnings,
     ...suspiciousValues(settings, given, config)
   )
-  if (config.threadAddresses && config.threadPlacement === 'packed' && places.has('threadPlacement')) {
-    warnings.push(`thread_placement (from ${places.get('threadPlacement')}) has no effect with thread_addresses`)
-  }
   return { config, given: places, warnings }
 }
 
@@ -112,9 +107,6 @@ export function brokerConfig (options: Partial<Record<SettingName, unknown>> = {
 /** Returns a warning for each setting that was given but has no effect. */
 function unusedSettings (given: ReadonlyMap<SettingName, string>): string[] {
   return [...given].flatMap(([name, from]) => {
-    if (name === 'threadPort' && !given.has('threadAddresses')) {
-      return [`thread_port (from ${from}) has no effect without thread_addresses`]
-    }
     const { key, unused }: Setting = settings[name]
     return unused === undefined
       ? []
@@ -153,6 +145,7 @@ function check (given: ReadonlyMap<string, Given>, problems: string[]): BrokerCo
   const effective = {
     ...config,
     ...!given.has('jobsPort') && (config.securityMode === 'on' || hasJobsListener) && { jobsPort: 0 },
+    ...!given.has('compressionEnabled') && given.has('compressionType') && { compressionEnabled: true },
     // By default, the session timeout is at least the election timeout. With a shorter one, an unresponsive broker
     // would lose its partitions before the election timeout had passed.
     ...!given.has('brokerSessionMs') && { brokerSessionMs: Math.max(config.brokerSessionMs, electionTimeoutMs(config)) }
@@ -191,18 +184,25 @@ function checkDiscovery (
   }
 }
 
-/** Matches the variables that Kubernetes sets in every container for a service named ringmq. They are not settings. */
-const serviceVariable = /^RINGMQ_(\w+_)?(SERVICE_(HOST|PORT)(_\w+)?|PORT_\d+_(TCP|UDP)(_\w+)?|PORT=(tcp|udp):.*)(=|$)/
+/** Matches the variables that Kubernetes sets for a service named ringmq, and Docker for a link. They are no settings. */
+const serviceVariable =
+  /^RINGMQ_(\w+_)?(SERVICE_(HOST|PORT)(_\w+)?|PORT_\d+_(TCP|UDP)(_\w+)?|PORT=(tcp|udp):.*|NAME=\/.*|ENV_\w+)(=|$)/
 
 function readEnvironment (
   environment: Readonly<Record<string, string | undefined>>,
   given: Map<string, Given>,
+  problems: string[],
   warnings: string[]
 ): void {
   for (const [variable, value] of Object.entries(environment)) {
     const name = nameByVariable.get(variable)
-    if (name === undefined || value === undefined) continue
-    if (serviceVariable.test(`${variable}=${value}`)) {
+    if (value === undefined) continue
+    if (name === undefined) {
+      for (const line of unknownVariables({ [variable]: value })) {
+        if (resemblesSetting(variable)) problems.push(line)
+        else warnings.push(line)
+      }
+    } else if (serviceVariable.test(`${variable}=${value}`)) {
       warnings.push(`${variable}: ignored, because ${value} is the address of a Kubernetes service, and not a setting`)
     } else {
       const before = given.get(name)
@@ -212,42 +212,39 @@ function readEnvironment (
       given.set(name, { value, from: `environment ${variable}`, typed: variable })
     }
   }
+  for (const [name, variable] of Object.entries(imageVariables)) {
+    const value = environment[variable]
+    if (value && !given.has(name)) given.set(name, { value, from: `environment ${variable}`, typed: variable })
+  }
 }
 
 /** The variables that only client commands read. */
 const clientVariables = [brokerVariable, 'RINGMQ_PROFILE', 'RINGMQ_PASSWORD', 'RINGMQ_TOKEN']
 
-/** Returns a warning for each `RINGMQ_` variable that neither a broker nor a client command reads. */
+/** Returns a message for each `RINGMQ_` variable that neither a broker nor a client command reads. */
 export function unknownVariables (environment: Readonly<Record<string, string | undefined>>): string[] {
   return Object.entries(environment)
     .filter(([variable, value]) =>
       variable.startsWith('RINGMQ_') && !clientVariables.includes(variable) && !nameByVariable.has(variable) &&
-      !serviceVariable.test(`${variable}=${value}`)
+      !Object.values<string>(imageVariables).includes(variable) && !serviceVariable.test(`${variable}=${value}`)
     )
     .map(([variable]) =>
-      `${variable}: unknown environment variable, ignored${
+      `${variable}: unknown environment variable${
         settingHint(variable, [...nameByVariable.keys(), ...clientVariables], variableOf)
       }`
     )
 }
 
 /**
- * Warns of variables that override the configuration file. Unlike flags, they may come unseen from an image.
- * @param given  the values that prevail, of which `config` has the validated forms
+ * Whether an unknown variable is a setting with a typing error, without its section, or under Kafka's name. The test is
+ * narrower than that for a hint, because programs in the same environment have variables such as RINGMQ_URL.
  */
-function overriddenLines (
-  inFile: ReadonlyMap<string, Given>,
-  given: ReadonlyMap<string, Given>,
-  config: BrokerConfig
-): string[] {
-  return [...inFile].flatMap(([name, line]) => {
-    const { value, typed } = given.get(name)!
-    if (typed?.startsWith('RINGMQ_') !== true) return []
-    const setting: Setting = settings[name as SettingName]
-    const wanted = checkValues({ [name]: setting }, inFile, [])[name]
-    if (JSON.stringify(wanted) === JSON.stringify(config[name as SettingName])) return []
-    const [ignored, used] = [line.value, value].map(one => quoted(shownValue(setting, one)))
-    return [`${setting.key}: ${ignored} (from ${line.from}) is ignored, because the variable ${typed} sets ${used}`]
+function resemblesSetting (variable: string): boolean {
+  const typed = words(variable).slice(1).join('')
+  const errorsMax = Math.min(2, (typed.length - 1) / 3)
+  return kafkaHint(variable, variableOf) !== undefined || nameByVariable.keys().some(known => {
+    const parts = words(known).slice(1)
+    return editDistance(typed, parts.join('')) <= errorsMax || (parts.length > 2 && typed === parts.slice(1).join(''))
   })
 }
 

@@ -45,7 +45,7 @@ const listed: readonly KafkaName[] = [
   ['log.flush.interval.ms', 'log.flush_interval_ms', 'it applies only if `log.flush` is `interval`'],
   ['log.cleaner.dedupe.buffer.size', 'log.cleaner_memory'],
   ['log.cleaner.io.max.bytes.per.second', 'log.cleaner_throttle'],
-  ['compression.type', 'compression_type', 'it applies to new topics, and only with `compression_enabled`'],
+  ['compression.type', 'compression_type', 'it applies to new topics'],
   ['broker.session.timeout.ms', 'broker_session_timeout'],
   ['replica.lag.time.max.ms', 'replica_lag_max'],
   ['replica.selector.class', 'enable_follower_read', 'set it to `true`'],

@@ -9,7 +9,22 @@ import { listenersOf } from './listeners.ts'
 type IsGiven = (name: SettingName) => boolean
 
 export function startProblems (config: BrokerConfig, isGiven: IsGiven): string[] {
-  return isGiven('securityMode') ? [] : missingMode(config, isGiven)
+  const { threads, threadsMin, threadAddresses } = config
+  const rules: Array<[isBroken: boolean, problem: string]> = [
+    [threads > 0 && threadsMin > threads, `min_threads: ${threadsMin} is more than threads, which is ${threads}`],
+    [config.threadPort !== 0 && !threadAddresses, 'thread_port needs thread_addresses'],
+    [
+      threadAddresses && config.threadPlacement === 'packed' && isGiven('threadPlacement'),
+      'thread_placement: packed contradicts thread_addresses; keep one of them'
+    ],
+    [config.advertisedRaftAddr !== '' && config.raftAddr === '', 'advertised_raft_addr needs raft_addr'],
+    [
+      config.alertsWebhooks.length > 0 && config.monitorIntervalMs === 0,
+      'alerts.webhooks needs a monitor.interval above 0, or no alert is sent'
+    ]
+  ]
+  return rules.filter(([isBroken]) => isBroken).map(([, problem]) => problem)
+    .concat(isGiven('securityMode') ? [] : missingMode(config, isGiven))
 }
 
 /** Without a mode, a broker serves only its own machine, and takes no setting that looks as if it secured anything. */

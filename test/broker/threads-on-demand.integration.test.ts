@@ -42,10 +42,10 @@ t.test('an idle broker starts one thread, and shows the others as idle', needsFf
 t.test('settings start more threads at once', needsFfi, async t => {
   const cases = [
     [{ threadsMin: 3 }, 3],
-    [{ threadsMin: 9, threads: 2 }, 2],
+    [{ threadsMin: 2, threads: 2 }, 2],
     [{ io: 'portable' }, 4],
     [{ threadPlacement: 'spread', threads: 5 }, 5],
-    [{ threadAddresses: true, threads: 5 }, 5]
+    [{ threadPlacement: undefined, threadAddresses: true, threads: 5 }, 5]
   ] as const
   for (const [options, expected] of cases) {
     await using broker = await open(t, options)

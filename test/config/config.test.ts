@@ -50,23 +50,12 @@ t.test('defaults', async t => {
   t.same(brokerConfig(), config)
 })
 
-t.test('a variable that overrides the file causes a warning with both values', async t => {
-  const warningsOf = (text: string, environment: Record<string, string>, flags = {}): readonly string[] =>
-    loadConfig({ file: file(text), environment, flags }).warnings
-  const image = { RINGMQ_BIND_ADDR: '0.0.0.0', RINGMQ_DATA_DIR: '/data' }
-  t.strictSame(warningsOf('data_dir: /kept\nbind_addr: 127.0.0.1\n', image), [
-    'data_dir: "/kept" (from broker.yaml:1) is ignored, because the variable RINGMQ_DATA_DIR sets "/data"',
-    'bind_addr: "127.0.0.1" (from broker.yaml:2) is ignored, because the variable RINGMQ_BIND_ADDR sets "0.0.0.0"'
-  ])
-  t.strictSame(warningsOf('threads: 1', image), [], 'the file has other settings')
-  t.strictSame(warningsOf('data_dir: /kept', image, { dataDir: '/other' }), [], 'a flag overrides both')
-  t.strictSame(warningsOf('log.retention_ms: 1d', { RINGMQ_LOG_RETENTION_MS: '24h' }), [], 'the values are equal')
-  const hooks = (secret: string): string => `[{ name: chat, url: "https://example.com/${secret}" }]`
-  t.match(
-    warningsOf(`alerts.webhooks: ${hooks('old')}`, { RINGMQ_ALERTS_WEBHOOKS: hooks('new') }),
-    [/^alerts.webhooks: "\[hidden]" .* sets "\[hidden]"$/],
-    'secrets stay hidden'
-  )
+t.test("the image's defaults yield to the file, and give no consent", async t => {
+  const environment = { RINGMQ_DEFAULT_BIND_ADDR: '0.0.0.0', RINGMQ_DEFAULT_DATA_DIR: '/data' }
+  const inImage = (text: string) => loadConfig({ file: file(text), environment })
+  t.has(inImage('data_dir: /kept\nbind_addr: 127.0.0.1').config, { dataDir: '/kept', bindAddr: '127.0.0.1' })
+  t.has(inImage('security.mode: off'), { config: { dataDir: '/data', bindAddr: '0.0.0.0' }, warnings: { length: 0 } })
+  t.match(problemsOf(() => inImage('')), [/^security.mode is not set/])
 })
 
 t.test('flag over environment over file over default', async t => {
@@ -154,10 +143,29 @@ t.test('an unknown key names the nearest known one', async t => {
 
 t.test('an unknown variable is a warning: it may belong to something else', async t => {
   const { warnings, given } = loadConfig({
-    environment: { RINGMQ_DATADIR: 'x', RINGMQ_BROKER: 'h:1', RINGMQ_THREADS: '1', OTHER: 'x' }
+    environment: { RINGMQ_BROKERS: 'x', RINGMQ_BROKER: 'h:1', RINGMQ_THREADS: '1', OTHER: 'x' }
   })
-  t.same(warnings, ['RINGMQ_DATADIR: unknown environment variable, ignored; did you mean RINGMQ_DATA_DIR?'])
+  t.same(warnings, ['RINGMQ_BROKERS: unknown environment variable; did you mean RINGMQ_BROKER?'])
   t.same([...given.keys()], ['threads'])
+  for (const name of 'URL HOST PORT ID ACKS USER CLIENT_ID CA_FILE VERSION TOPIC PROFILE PASSWORD TOKEN'.split(' ')) {
+    t.doesNotThrow(() => loadConfig({ environment: { [`RINGMQ_${name}`]: 'x' } }), name)
+  }
+})
+
+t.test('a variable that nearly matches a setting is refused', async t => {
+  const meant = {
+    SECURTY: 'SECURITY',
+    SECUIRTY_DIR: 'SECURITY_DIR',
+    DATADIR: 'DATA_DIR',
+    data_dir: 'DATA_DIR',
+    RETENTION_MS: 'LOG_RETENTION_MS',
+    LOG_RETENTION_HOURS: 'LOG_RETENTION_MS'
+  }
+  for (const [typed, name] of Object.entries(meant)) {
+    t.match(problemsOf(() => loadConfig({ environment: { [`RINGMQ_${typed}`]: 'x' } })), [
+      new RegExp(`^RINGMQ_${typed}: unknown .* RINGMQ_${name}\\b`)
+    ])
+  }
 })
 
 t.test('text in a file stays as it is written', async t => {
@@ -218,12 +226,14 @@ t.test('a home folder that nobody expands is told', async t => {
   t.same(loadConfig({ flags: { dataDir: 'data~' } }).warnings, [])
 })
 
-t.test('variables of a Kubernetes service named ringmq are no settings', async t => {
+t.test('variables of a Kubernetes service or a Docker link named ringmq are no settings', async t => {
   const environment = {
     RINGMQ_SERVICE_HOST: '10.0.0.1',
     RINGMQ_SERVICE_PORT_KAFKA: '9092',
     RINGMQ_PORT: 'tcp://10.0.0.1:9092',
-    RINGMQ_PORT_9092_TCP_ADDR: '10.0.0.1'
+    RINGMQ_PORT_9092_TCP_ADDR: '10.0.0.1',
+    RINGMQ_NAME: '/shop/ringmq',
+    RINGMQ_ENV_RINGMQ_THREADS: '2'
   }
   t.same(loadConfig({ environment }).config, brokerConfig())
   t.same(loadConfig({ environment }).warnings, [])
@@ -398,17 +408,22 @@ t.test("the limits of coordinators have Kafka's names too, and must leave room f
   t.end()
 })
 
-t.test('thread_port alone gets a warning', t => {
-  t.match(loadConfig({ flags: { threadPort: 9100 } }).warnings, [/no effect without thread_addresses/])
-  t.same(loadConfig({ flags: { threadPort: 9100, threadAddresses: true } }).warnings, [])
-  t.end()
+t.test('a setting that another would leave without effect is refused', async t => {
+  const cases = [
+    [{ threadsMin: 8, threads: 2 }, { threads: 0 }, /^min_threads: 8 is more than threads/],
+    [{ threadPort: 9100 }, { threadAddresses: true }, /^thread_port needs/],
+    [{ threadPlacement: 'packed', threadAddresses: true }, { threadPlacement: undefined }, /^thread_placement: /],
+    [{ advertisedRaftAddr: 'a:1' }, { raftAddr: 'localhost:1' }, /^advertised_raft_addr needs/],
+    [{ alertsWebhooks: '[{ name: a, url: "http://a" }]', monitorIntervalMs: 0 }, { monitorIntervalMs: 50 }, /^alerts/]
+  ] as const
+  for (const [flags, remedy, problem] of cases) {
+    t.match(problemsOf(() => loadConfig({ flags })), [problem])
+    t.strictSame(loadConfig({ flags: { ...flags, ...remedy } }).warnings, [])
+  }
 })
 
-t.test('packing beside thread addresses gets a warning, unless it is only the default', async t => {
-  const warningsOf = (flags: object): readonly string[] => loadConfig({ flags: { ...flags } }).warnings
-  t.strictSame(warningsOf({ threadPlacement: 'packed', threadAddresses: true }), [
-    'thread_placement (from --thread-placement) has no effect with thread_addresses'
-  ])
-  t.strictSame(warningsOf({ threadAddresses: true }), [])
-  t.strictSame(warningsOf({ threadPlacement: 'spread', threadAddresses: true }), [])
+t.test('a codec turns compression on, unless it is turned off', async t => {
+  t.equal(loadConfig({ file: file('performance.compression_type: zstd') }).config.compressionEnabled, true)
+  t.equal(brokerConfig({ compressionType: 'zstd', compressionEnabled: false }).compressionEnabled, false)
+  t.equal(brokerConfig(brokerConfig()).compressionEnabled, false)
 })

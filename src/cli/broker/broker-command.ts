@@ -1,5 +1,6 @@
 /** `ringmq broker` starts a broker in this process, suggests commands to try, and stops the broker on a signal. */
-import { resolve } from 'node:path'
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import { BackupError } from '../../storage/objects/backup-error.ts'
 import { brokerRuntimeProblem } from '../../base/node-version.ts'
 import { formatAddress } from '../../base/address.ts'
@@ -7,6 +8,8 @@ import { systemClock } from '../../base/clock.ts'
 import type { ConfigFile } from '../../config/config-file.ts'
 import {
   type BrokerConfig,
+  ConfigError,
+  imageVariables,
   type LoadedConfig,
   loadConfig,
   nameOfKey,
@@ -75,8 +78,19 @@ export function givenFlags (flags: BrokerFlags): Array<[name: SettingName, value
  * @throws ConfigError
  */
 export function loadBrokerConfig (flags: BrokerFlags, file: ConfigFile | undefined): LoadedConfig {
-  return loadConfig({ flags: Object.fromEntries(givenFlags(flags)), environment: process.env, file })
+  const loaded = loadConfig({ flags: Object.fromEntries(givenFlags(flags)), environment: process.env, file })
+  const [named, usual] = [loaded.config.dataDir, process.env[imageVariables.dataDir]]
+  // Images before 0.8.0 ignored the file's `data_dir`, so its folder may never have been used.
+  if (usual && named !== 'memory' && holdsData(usual) && !holdsData(named)) {
+    throw new ConfigError([
+      `data_dir: ${named} holds no data, but ${usual} does; move that data, or set data_dir to ${usual}. ` +
+      `To start without it, set the variable ${imageVariables.dataDir} to ${named}`
+    ])
+  }
+  return loaded
 }
+
+const holdsData = (dataDir: string): boolean => existsSync(join(dataDir, 'meta', 'identity'))
 
 export async function runBroker (flags: BrokerFlags): Promise<void> {
   if (brokerRuntimeProblem !== undefined) throw new CliError(brokerRuntimeProblem)

@@ -71,10 +71,8 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags, s
     partitions: given.has('partitions') ? config.partitions : byDefault,
     replicas: given.has('replicas') ? config.replicas : byDefault
   })
-  // Without --partitions, create one partition whatever the broker's default is, because scripts may rely on all
-  // messages being in order. The broker's default is only mentioned in a note below.
   await suggesting(settings, settingNames, async () => {
-    await cluster.createTopic(topic, config.partitions, replicas, settings)
+    await cluster.createTopic(topic, partitions, replicas, settings)
   })
     .catch((error: unknown) => {
       if (error instanceof BrokerError && error.code === 'NOT_CONTROLLER') {
@@ -92,12 +90,9 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags, s
       )
     })
   const copies = replicas === byDefault ? 'the default number of replicas' : plural(replicas, 'replica')
-  const shape = `${plural(config.partitions, 'partition')}, ${copies}`
-  printResult(flags, `created topic ${topic}: ${shape}`, { topic, created: true })
+  const parts = partitions === byDefault ? 'the default number of partitions' : plural(partitions, 'partition')
+  printResult(flags, `created topic ${topic}: ${parts}, ${copies}`, { topic, created: true })
   if (settings.some(({ name }) => name === tieringSetting)) await noteTiering(cluster, topic, false)
-  if (partitions > config.partitions) {
-    printNote(`note: the broker's default is ${partitions} partitions, but without --partitions this command creates 1`)
-  }
   if (isReduced) printNote('note: default_replication_factor is higher, but the cluster has too few brokers for it')
   if (replicas === 1 && !given.has('replicas') && cluster.brokerCount === 2) {
     printNote('note: 1 replica is lost with its disk, and 2 stop with either broker; a third broker allows 3')

@@ -43,7 +43,7 @@ export function addTopicCommands (program: Command): void {
     'createTopic',
     command =>
       takesSettings(command, 'a topic setting; repeat it for more')
-        .option('--partitions <n>', 'number of partitions (default: 1)')
+        .option('--partitions <n>', "number of partitions (default: the broker's num_partitions)")
         .option('--replicas <n>', "copies of each partition (default: the broker's default_replication_factor)")
         .option('--if-not-exists', 'succeed if the topic exists, and leave it unchanged')
   )

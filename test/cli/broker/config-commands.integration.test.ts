@@ -107,6 +107,21 @@ t.test('show says where each value comes from, in a form that a file takes', asy
   t.match(stdout, /│ log\.flush_interval_ms +│ 90s +│/)
 })
 
+t.test("the image's folder holds the data, and the file names an empty one", async t => {
+  const withData = { meta: { identity: '' } }
+  const dir = t.testdir({ usual: withData, moved: withData, 'broker.yaml': '' })
+  process.env.RINGMQ_DEFAULT_DATA_DIR = join(dir, 'usual')
+  t.teardown(() => {
+    delete process.env.RINGMQ_DEFAULT_DATA_DIR
+  })
+  const naming = async (dataDir: string): Promise<Output> => {
+    writeFileSync(join(dir, 'broker.yaml'), `data_dir: ${dataDir}`)
+    return await check(t, join(dir, 'broker.yaml'))
+  }
+  t.match(await naming(join(dir, 'empty')), { code: 2, stderr: /empty holds no data, but \S+usual does/ })
+  for (const dataDir of [join(dir, 'moved'), join(dir, 'usual'), 'memory']) t.has(await naming(dataDir), { code: 0 })
+})
+
 t.test('the same file, however it is saved', async t => {
   const text =
     'node_id: "b-1"\ndata_dir: ./data\nlogging:\n  file: logs/b.log\n  max_age: 30\ndiscovery:\n  timeout: 5s\n'

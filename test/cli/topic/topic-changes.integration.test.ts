@@ -247,8 +247,8 @@ t.test('create says where it departs from the defaults, and can accept an existi
   const create = async (...args: string[]): Promise<Output> =>
     await runHere(t, ['topic', 'create', '--broker', address, '--topic', ...args])
   t.match(await create('a'), {
-    stdout: '1 partition, 1 replica',
-    stderr: /default is 6 partitions.*\n.*too few brokers/
+    stdout: '6 partitions, 1 replica',
+    stderr: /^note: .*too few brokers/
   })
   t.hasStrict(await create('b', '--partitions', '1', '--replicas', '1'), { code: 0, stderr: '' })
   t.match(await create('c', '--replicas', '3'), { stderr: /3 replicas need as many brokers/ })

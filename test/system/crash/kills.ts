@@ -95,10 +95,10 @@ async function runCampaign (
       '--log-flush',
       flush,
       '--threads',
-      String(threads[starts++ % threads.length]),
+      String(threads[starts % threads.length]),
       // Threads that wrote journals in one run may start late in the next, or not at all.
       '--min-threads',
-      below(2) === 0 ? '1' : '256',
+      String([1, threads[starts++ % threads.length]][below(2)]),
       '--log-segment-bytes',
       segmentBytes,
       '--logging-level',

@@ -70,7 +70,7 @@ t.test('the chart', needs('helm'), async t => {
   const { config } = loadConfig({
     file: { name: 'broker.yaml', text: find(objects, 'ConfigMap').data['mq-ringmq-1.yaml'] },
     environment: {
-      RINGMQ_BIND_ADDR: '0.0.0.0',
+      RINGMQ_DEFAULT_BIND_ADDR: '0.0.0.0',
       ...Object.fromEntries(env.map(({ name, value }: any) => [name, value]))
     }
   })

@@ -89,8 +89,8 @@ part_memory() {
 
 part_config_file() {
   build_image; echo 'data_dir: /var/lib/ringmq' > /srv/broker.yaml
-  check "it warns that the image's variable overrides the file" '"/var/lib/ringmq".*RINGMQ_DATA_DIR.*"/data"' \
-    once --volume /srv/broker.yaml:/broker.yaml ringmq config check /broker.yaml
+  check "the file overrides the image's default" 'data_dir.*/var/lib/ringmq' \
+    once --volume /srv/broker.yaml:/broker.yaml ringmq config show --config /broker.yaml --security off
 }
 
 part_hardened() {

@@ -119,7 +119,7 @@ env:
   # The root of a volume belongs to root, and may contain lost+found.
   - { name: RINGMQ_DATA_DIR, value: /data/ringmq }
   {{- with .Values.config.bind_addr }}
-  # The image sets this variable, which overrides the configuration file.
+  # An image before 0.8.0 sets this variable, which overrides the configuration file.
   - { name: RINGMQ_BIND_ADDR, value: {{ quote . }} }
   {{- end }}
   {{- with or $archive.store (and $archive.claim "/archive/ringmq") }}

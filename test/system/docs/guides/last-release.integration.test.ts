@@ -27,13 +27,17 @@ interface Break {
 // Each release empties these three lists, whose keys are paths in the last release.
 
 /** What fails with today's package. */
-const breaks: Readonly<Record<string, Break>> = {}
+const breaks: Readonly<Record<string, Break>> = {
+  'README.md': { step: '`--security off` to stay open', edits: { 'ringmq broker --': 'ringmq broker --security off --' } }
+}
 
 /** The options of the changed pages that need any, as in the release's own tests. */
 const options: Readonly<Record<string, GuideOptions>> = {}
 
 /** What has changed but needs tools that this test lacks, such as Java, with the reason why it still works. */
-const judgedByHand: Readonly<Record<string, string>> = {}
+const judgedByHand: Readonly<Record<string, string>> = {
+  'README.md': "only its command for Docker has changed, and with the step it is today's"
+}
 
 const guides = ['README.md', 'docs/tour.md', 'docs/guides/*.md', 'docs/security/*.md']
 const isPage = (path: string): boolean => path.endsWith('.md')
