@@ -13,50 +13,50 @@ export interface Sender extends Identity {
   readonly publicUrl?: string
 }
 
+/** Returns how many alerts of one rule a request may carry. */
+export const alertsPerRequest = ({ format }: WebhookEntry): number => format === 'slack' ? 20 : 1
+
 export function bodyOf ({ name, format }: WebhookEntry, alerts: readonly Alert[], sender: Sender): object {
   if (format === 'heartbeat') return { status: 'alive', cluster: sender.clusterName, broker: sender.broker }
-  return format === 'slack' ? forSlack(alerts, sender) : forAlertmanager(name, alerts, sender)
+  return format === 'slack' ? forSlack(alerts, sender) : forAlertmanager(name, alerts[0]!, sender)
 }
 
 const statusOf = ({ endsAtMs }: Alert): string => endsAtMs < 0 ? 'firing' : 'resolved'
 
-/** @param alerts must all belong to one rule, to match Alertmanager's grouping of notifications by `alertname` */
-function forAlertmanager (receiver: string, alerts: readonly Alert[], { clusterName, publicUrl }: Sender): object {
-  const entries = alerts.map(alert => {
-    const { rule, severity, resource, subject, broker, summary, remedy, startsAtMs, endsAtMs, fingerprint } = alert
-    return {
-      status: statusOf(alert),
-      labels: {
-        alertname: rule,
-        severity,
-        cluster: clusterName,
-        ...broker === '' ? {} : { broker },
-        ...resource === 'cluster' ? {} : { [resource === 'group' ? 'consumergroup' : resource]: subject }
-      },
-      annotations: { summary, description: remedy },
+/**
+ * Each alert is a group of its own. Receivers close a group's incident at the status `resolved`, and no broker knows
+ * whether another one has a firing alert of the same rule.
+ */
+function forAlertmanager (receiver: string, alert: Alert, { clusterName, publicUrl }: Sender): object {
+  const { rule, severity, resource, subject, broker, summary, remedy, startsAtMs, endsAtMs, fingerprint } = alert
+  const labels = {
+    alertname: rule,
+    severity,
+    cluster: clusterName,
+    ...broker === '' ? {} : { broker },
+    ...resource === 'cluster' ? {} : { [resource === 'group' ? 'consumergroup' : resource]: subject }
+  }
+  const [status, annotations] = [statusOf(alert), { summary, description: remedy }]
+  return {
+    version: '4',
+    groupKey: `{}:{alertname="${rule}",cluster="${clusterName}",fingerprint="${fingerprint}"}`,
+    truncatedAlerts: 0,
+    status,
+    receiver,
+    groupLabels: labels,
+    commonLabels: labels,
+    commonAnnotations: annotations,
+    externalURL: publicUrl ? `${publicUrl}/ui` : '',
+    alerts: [{
+      status,
+      labels,
+      annotations,
       startsAt: new Date(startsAtMs).toISOString(),
       endsAt: endsAtMs < 0 ? '0001-01-01T00:00:00Z' : new Date(endsAtMs).toISOString(),
       generatorURL: publicUrl ? `${publicUrl}/ui/alerts` : '',
       fingerprint
-    }
-  })
-  const alertname = alerts[0]!.rule
-  return {
-    version: '4',
-    groupKey: `{}:{alertname="${alertname}",cluster="${clusterName}"}`,
-    truncatedAlerts: 0,
-    status: entries.some(({ status }) => status === 'firing') ? 'firing' : 'resolved',
-    receiver,
-    groupLabels: { alertname, cluster: clusterName },
-    commonLabels: common(entries.map(({ labels }) => labels)),
-    commonAnnotations: common(entries.map(({ annotations }) => annotations)),
-    externalURL: publicUrl ? `${publicUrl}/ui` : '',
-    alerts: entries
+    }]
   }
-}
-
-function common (all: ReadonlyArray<Readonly<Record<string, string>>>): object {
-  return Object.fromEntries(Object.entries(all[0]!).filter(([key, value]) => all.every(one => one[key] === value)))
 }
 
 /** Builds the Slack message. The text is escaped, so that clients cannot inject mentions or links via names. */

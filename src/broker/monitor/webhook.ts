@@ -9,11 +9,10 @@ import type { Alert } from '../../protocol/domain/alert.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { fingerprintOf } from './evaluator.ts'
 import { post } from './post.ts'
-import { bodyOf, type Sender } from './webhook-formats.ts'
+import { alertsPerRequest, bodyOf, type Sender } from './webhook-formats.ts'
 
 const retryForMs = 3_600_000
 const waitingMax = 2000
-const alertsPerRequestMax = 20
 /** The longest pause between retries, in sampling intervals. */
 const pauseIntervalsMax = 6
 
@@ -131,8 +130,8 @@ export class Webhook {
   /** Returns whether all requests succeeded. */
   async #sendWaiting (): Promise<boolean> {
     for (const { alert: { rule } } of this.#waiting.values()) {
-      const batch = this.#waiting.values().filter(({ alert }) => alert.rule === rule).take(alertsPerRequestMax)
-        .toArray()
+      const batch = this.#waiting.values().filter(({ alert }) => alert.rule === rule)
+        .take(alertsPerRequest(this.#entry)).toArray()
       const isSent = await this.#post(batch.map(({ alert }) => alert))
       for (const sent of batch) {
         const { fingerprint } = sent.alert

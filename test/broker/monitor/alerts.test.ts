@@ -198,6 +198,15 @@ t.test('a request is signed with the secret of a file that a Windows editor save
   })
 })
 
+t.test('one of two alerts of a rule is resolved, and the group of the other stays open', async t => {
+  const { receiver, webhook } = await webhookOf(t)
+  await webhook.send([alert, { ...alert, subject: 'other', fingerprint: 'g' }])
+  await webhook.send([{ ...alert, endsAtMs: 5 }])
+  const bodies = receiver.requests.map(({ text }) => JSON.parse(text))
+  const incidents = new Map(bodies.map(({ groupKey, status }) => [groupKey, status]))
+  t.strictSame([...incidents.values()], ['resolved', 'firing'])
+})
+
 t.test('a failed request is retried with the newest state, for an hour, and follows no redirect', async t => {
   const { receiver, webhook, time, logged } = await webhookOf(t)
   receiver.status = 307
