@@ -27,12 +27,11 @@ export interface BrokerRetention extends Limits {
 }
 
 export interface GraceSettings {
-  readonly archiveStore: string
   readonly archiveGraceMs: number | ''
 }
 
 export const noGrace: Grace = { setMs: 0, defaultMs: 0 }
-const bucketGraceMs = 86_400_000
+const defaultGraceMs = 7 * 86_400_000
 
 const unknownRetention: BrokerRetention = { retentionMs: -1, retentionBytes: -1, isSuspended: false }
 
@@ -67,13 +66,12 @@ export function withOthersRetention (topic: Config, others = unknownRetention): 
 }
 
 export function agreedGrace (
-  { archiveStore, archiveGraceMs }: GraceSettings,
+  { archiveGraceMs }: GraceSettings,
   { graceMs = 0, lacksGrace = false }: { readonly graceMs?: number, readonly lacksGrace?: boolean }
 ): Grace {
-  const defaultMs = /^\s*s3:\/\//i.test(archiveStore) ? bucketGraceMs : 0
   return {
     setMs: Math.max(archiveGraceMs || 0, graceMs),
-    defaultMs: lacksGrace || archiveGraceMs === '' ? defaultMs : undefined
+    defaultMs: lacksGrace || archiveGraceMs === '' ? defaultGraceMs : undefined
   }
 }
 

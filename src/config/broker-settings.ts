@@ -470,8 +470,8 @@ export const settings = {
     'archive.grace',
     '',
     orEmpty(duration(0)),
-    'How long expired or deleted messages and topics stay in the archive. The longest value of any broker applies. ' +
-      'If empty, they are erased at once, but an S3 bucket keeps messages that have expired by age for one more day'
+    'How long expired or deleted messages and topics stay in the archive. The longest value of any broker applies',
+    { shownDefault: '7d' }
   ),
   archiveCacheBytes: setting(
     'archive.cache_size',

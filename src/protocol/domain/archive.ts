@@ -61,9 +61,9 @@ export interface TopicManifest {
 
 /** How long the objects of deleted messages stay. */
 export interface Grace {
-  /** The longest `archive.grace` of any broker, which covers every deletion. */
+  /** The longest `archive.grace` of any broker. */
   readonly setMs: number
-  /** What covers expiry by age while any broker lacks that setting. Otherwise it is undefined. */
+  /** The least grace while any broker lacks that setting. Otherwise it is undefined. */
   readonly defaultMs: number | undefined
 }
 

@@ -161,7 +161,7 @@ export class BrokerNode {
       archive: {
         lacks: undefined,
         defaults: { 'retention.ms': -1, 'retention.bytes': -1 },
-        grace: state => agreedGrace({ archiveStore: '', archiveGraceMs: '' }, othersRetention(state, 0 as MemberId)),
+        grace: state => agreedGrace({ archiveGraceMs: 0 }, othersRetention(state, 0 as MemberId)),
         run: async (job, request) =>
           await new Promise(resolve =>
             this.removals.push({ job, request, folder: request!.folder, end: resolve as never })

@@ -64,6 +64,7 @@ export async function openSite (t: Test) {
       port: 0,
       threads: 1,
       loggingLevel: 'error',
+      archiveGraceMs: 0,
       dataDir,
       ...isFinished ? {} : { restoreFrom: url, restoreBackup }
     })

@@ -23,7 +23,7 @@ async function open (t: Test, name: string, ageMs = 60_000) {
   const brokers = await install(t, 1)
   archive.unpack(name, brokers.folder)
   const date = setDate(archive.readJson<{ writtenAtMs: number }>(name).writtenAtMs + ageMs)
-  await brokers.start({ env: { ...date, RINGMQ_LOG_CLOCK_JUMP_WAIT: '0' } })
+  await brokers.start({ env: { ...date, RINGMQ_LOG_CLOCK_JUMP_WAIT: '0', RINGMQ_ARCHIVE_GRACE: '0' } })
   const clients = await brokers.connect()
   t.teardown(clients[Symbol.asyncDispose])
   return { ...clients, node: brokers.cluster.nodes[0]! }

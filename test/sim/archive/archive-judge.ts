@@ -143,10 +143,7 @@ export class ArchiveJudge implements Invariant {
       if (upload !== undefined) this.#uploadCommitted(history, upload)
       if (offset <= (history.starts.at(-1)?.offset ?? 0)) continue
       const { length } = history.rows.filter(({ end }) => end <= offset)
-      const { retentionMs, retentionBytes } = history.topic
-      const hasOtherCause = retentionBytes < Infinity || offset <= history.deletionEnd
-      const byAge = retentionMs === Infinity ? 'no' : hasOtherCause ? 'perhaps' : 'yes'
-      history.starts.push({ offset, wallMs: this.wallMs, endsExtent: length > 0 && entry.followsFiles !== true, byAge })
+      history.starts.push({ offset, wallMs: this.wallMs, endsExtent: length > 0 && entry.followsFiles !== true })
       this.count(offset <= history.deletionEnd ? 'deleted-rows' : 'expired-rows', length)
     }
   }
@@ -259,7 +256,7 @@ export class ArchiveJudge implements Invariant {
     const isLive = isForeign || (endInName(place.file) > start && isNeeded)
     if (isLive) this.#world.violate('RemovedIsDead', `${name} was removed, though a live row needs it`)
     if (!this.#committedObjects.has(place.file) || history.wasFullAlone) return
-    if (this.grace.setMs > 0) this.count('removals-after-grace')
+    if (this.grace.ms > 0) this.count('removals-after-grace')
     if (!this.grace.isOver(history, place.generation, endInName(place.file), this.wallMs)) {
       this.#world.violate('GraceIsKept', `${name} was removed before its grace had ended`)
     }

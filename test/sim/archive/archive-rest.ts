@@ -74,6 +74,7 @@ function keepsTooMuch ({ stage: { shape, load, brokers } }: TieredTopic, { group
 
 /** An object may remain if a listing has left it out, or if it arrived after the last reason to look for it. */
 function leftoverOf ({ bucket, histories, grace }: ArchiveJudge): string | undefined {
+  if (grace.ms === Infinity) return undefined
   for (const name of bucket.names.values()) {
     const object = bucket.objects.get(name)
     if (object === undefined || bucket.unlisted.has(name)) continue
@@ -81,7 +82,7 @@ function leftoverOf ({ bucket, histories, grace }: ArchiveJudge): string | undef
     const { topic, starts } = histories.get(`${topicId}-${partition}`)!
     const isDue = generation < topic.generation
       ? object.modifiedMs < topic.endedMs[generation]! + secondClearingMs
-      : starts.filter(start => grace.endsFor(start))
+      : starts
         .some(({ offset, wallMs, endsExtent }) => endsExtent && endInName(file) <= offset && object.modifiedMs < wallMs)
     if (isDue) return `${name} is not removed`
   }

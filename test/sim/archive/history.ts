@@ -32,8 +32,6 @@ export interface Start {
   /** The date of its commit. */
   readonly wallMs: number
   readonly endsExtent: boolean
-  /** Whether `retention.ms` has caused it. */
-  readonly byAge: 'yes' | 'no' | 'perhaps'
 }
 
 const decoded = new WeakMap<Entry, Upload>()

@@ -120,7 +120,9 @@ t.test('a topic is deleted while expired objects lie in the default grace, and a
   await clear({ awaitsLeaders: true }, { grace })
   t.equal(removed(), 0, 'the leader has yet to mark its end')
   await markEnd(count)
-  await clear({ awaitsLeaders: true, unwritten }, { grace })
+  const first = await clear({ awaitsLeaders: true, unwritten }, { grace })
+  t.equal(removed(), 0, 'the topic has a grace too')
+  await clear({}, { grace, seen: { manifest: first.manifest!, ms: dayMs } })
   t.equal(removed(), count)
   t.has(await readArchiveManifests(store, ''), [{ described: unwritten, ended: { reason: 'topic' } }])
   await store.put(folder + objectName(0, 1, 'late', 'log'), [])
@@ -159,11 +161,11 @@ t.test('removals overlap, up to their limit', async t => {
 
 t.test('the brokers differ in their grace', async t => {
   const unset = { retentionMs: -1, retentionBytes: -1, isSuspended: false }
-  const grace = (archiveGraceMs: number | '', other: object, archiveStore = 's3://history') =>
-    agreedGrace({ archiveStore, archiveGraceMs }, longestRetention([{ ...unset, ...other }]))
-  t.same(grace('', {}), { setMs: 0, defaultMs: dayMs })
-  t.same(grace('', {}, '/history'), noGrace)
-  t.same(grace('', { graceMs }), { setMs: graceMs, defaultMs: dayMs })
-  t.same(grace(0, {}), { setMs: 0, defaultMs: dayMs })
+  const grace = (archiveGraceMs: number | '', other: object) =>
+    agreedGrace({ archiveGraceMs }, longestRetention([{ ...unset, ...other }]))
+  const defaultMs = 7 * dayMs
+  t.same(grace('', {}), { setMs: 0, defaultMs })
+  t.same(grace('', { graceMs }), { setMs: graceMs, defaultMs })
+  t.same(grace(0, {}), { setMs: 0, defaultMs })
   t.same(grace(0, { graceMs }), { setMs: graceMs, defaultMs: undefined })
 })

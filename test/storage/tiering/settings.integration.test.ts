@@ -19,7 +19,8 @@ const run = async (t: Test, { address }: sdk.Broker, line: string) =>
   await runHere(t, [...line.split(' '), '--broker', address])
 
 async function start (t: Test, options: sdk.BrokerOptions): Promise<sdk.Broker> {
-  const broker = await sdk.startBroker({ port: 0, threads: 1, loggingLevel: 'fatal', ...options }, { runsHere: true })
+  const usual = { port: 0, threads: 1, loggingLevel: 'fatal', archiveGraceMs: 0 }
+  const broker = await sdk.startBroker({ ...usual, ...options }, { runsHere: true })
   t.teardown(async () => await broker.close())
   return broker
 }

@@ -27,7 +27,7 @@ export function switchProblem (
   if (archive?.lacks !== undefined) return `${tieringSetting} needs ${archive.lacks}`
   return endedArchives !== undefined && endedArchives.size >= clearingLimits.foldersMax
     ? `${tieringSetting} must wait until the archives of ${endedArchives.size} former topics have been removed; ` +
-      'check that the brokers can delete objects in archive.store'
+      'check that the brokers can delete objects in archive.store, or lower archive.grace'
     : undefined
 }
 

@@ -112,5 +112,5 @@ export function expiredExtents (
   return { ...expired, records: expired.end - starts.last }
 }
 
-/** In doubt it is the age, which has the longer grace. */
+/** In doubt it is the age. */
 export const reasonOf = ({ segments, tooOld }: Expired): 'age' | 'size' => segments > 0 && tooOld === 0 ? 'size' : 'age'

@@ -73,18 +73,14 @@ t.test('messages expire by age while the store is down, and the broker restarts 
   t.equal((await noted())![0]!.reason, 'age')
 })
 
-t.test('a size limit erases at once under the default grace', async t => {
-  const { mistype, left, noted } = await open(t, byDefault)
-  await mistype({ retentionBytes: 1 })
-  t.same(left(), [])
-  t.has(await noted(), [{ reason: 'size', end: archivedEnd }])
-})
-
-t.test('DeleteRecords names an offset that has expired, and lies in the default grace', async t => {
-  const { mistype, erase, left, uploaded } = await open(t, byDefault)
-  await mistype({ retentionMs: 1 })
+t.test('the default grace covers a size limit and DeleteRecords too', async t => {
+  const { cluster, mistype, erase, left, uploaded, noted } = await open(t, byDefault)
   t.equal(await erase(7), 0)
-  t.same(left(), uploaded.filter(name => endInName(name.slice(folder.length)) > 7))
+  await mistype({ retentionBytes: 1 })
+  t.same(left(), uploaded)
+  t.has(await noted(), [{ reason: 'request', end: 7, graceMs }, { reason: 'size', end: archivedEnd, graceMs }])
+  await cluster.run(graceMs + soonMs)
+  t.same(left(), [])
 })
 
 t.test('a broker loses its setting during the grace of DeleteRecords, and then gets a grace of 0', async t => {

@@ -212,7 +212,7 @@ t.test('archived history', async t => {
     before,
     given: {
       'A retention was too short': `
-        $ ringmq broker --data-dir data --archive-store history --archive-grace 7d &
+        $ ringmq broker --data-dir data --archive-store history &
         $ ringmq topic create orders ${tiered} && ringmq produce orders lamp
         …
         $ archived lamp && deleted=$(echo history/*/*-1) && ringmq topic alter orders --set retention.ms=1s
@@ -230,7 +230,7 @@ t.test('archived history', async t => {
       'Without a backup': `
         $ kill %1
         $ rm -r history; mv lost-history history; rm -r $deleted
-        $ ringmq broker --data-dir new --archive-store history --archive-grace 7d &`
+        $ ringmq broker --data-dir new --archive-store history &`
     },
     outcomes: {
       'A retention was too short': '$ ringmq consume orders-history\nlamp',
