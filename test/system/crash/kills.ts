@@ -88,17 +88,17 @@ async function runCampaign (
   const dataDir = await mkdtemp(join(tmpdir(), 'ringmq-kills-'))
   const segmentBytes = below(2) === 0 ? '1GiB' : '300KiB'
   let starts = 0
-  const options = (): ProcessOptions => ({
+  const options = (count = threads[starts++ % threads.length]): ProcessOptions => ({
     dataDir,
     // Small segments, so that kills also meet a change of segment.
     flags: [
       '--log-flush',
       flush,
       '--threads',
-      String(threads[starts % threads.length]),
+      String(count),
       // Threads that wrote journals in one run may start late in the next, or not at all.
       '--min-threads',
-      String([1, threads[starts++ % threads.length]][below(2)]),
+      String(below(2) === 0 ? 1 : count),
       '--log-segment-bytes',
       segmentBytes,
       '--logging-level',
