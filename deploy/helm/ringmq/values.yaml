@@ -1,5 +1,5 @@
-# Helm's notes name the values that are ignored or look mistaken, such as mistyped keys outside `config`. With true,
-# the chart refuses them, and a job checks the settings before an upgrade. Helm then needs the right to run jobs.
+# With true, a job checks the brokers' settings before an upgrade, so Helm needs the right to run jobs. The chart always
+# refuses values that it would ignore, such as mistyped keys outside `config`.
 strict: false
 
 # The number of brokers: 1, or at least 3. Change it here, because `kubectl scale` gives a new pod no settings. After
@@ -56,7 +56,7 @@ archive:
   claim: ""
 
 backup:
-  # When a CronJob makes a backup, such as "0 * * * *". Empty: never.
+  # When a CronJob makes a backup, such as "0 * * * *". Empty: never. A schedule sets alerts.backup_required.
   schedule: ""
   # The number of backups to keep. 0: all.
   keep: 48
@@ -77,7 +77,8 @@ backup:
   podAnnotations: {}
   resources:
     requests: { cpu: 500m, memory: 512Mi }
-    limits: { memory: 1Gi }
+    # A backup of several terabytes takes up to 2 GB, and Node.js gives its heap half of the limit.
+    limits: { memory: 4Gi }
 
 # Fills the empty volumes of a new release from a backup, using backup.storeSecret or backup.claim.
 restore:

@@ -38,32 +38,34 @@ async function install (values: object) {
   return { ...objectsIn(manifest), notes: info.notes as string }
 }
 
-t.test('ignored values are named, and refused only on request', withHelm, async t => {
+/** Returns the values for which the chart refuses an installation. */
+const refusedOf = async (values: object) =>
+  await install(values).then(() => [], ({ message }: Error) => message.split('look mistaken:')[1]!.match(/(?<=^ {2})\S+/gm))
+
+t.test('values that would be ignored are refused', withHelm, async t => {
   const slips = {
     fullnameOverride: 'queue',
     replicaCount: 5,
-    backup: { shedule: '@hourly' },
+    backup: { shedule: '@hourly', resources: { limit: {} } },
     metrics: { port: 1 },
     storage: { storageClassName: 'fast' },
     topologySpreadConstraints: 'zone'
   }
-  const [plain, slipped] = [await install({ strict: true, global: { team: 'shop' } }), await install(slips)]
-  t.notMatch(plain.notes, 'WARNING')
-  t.strictSame(slipped.objects, plain.objects)
-  t.strictSame(slipped.notes.split('WARNING')[1]!.match(/(?<=^ {2})\S+/gm), [
+  t.strictSame(await refusedOf({ global: { team: 'shop' } }), [])
+  t.strictSame(await refusedOf(slips), [
     'backup.shedule',
     'fullnameOverride',
     'metrics.port',
     'replicaCount',
     'storage.storageClassName',
-    'topologySpreadConstraints'
+    'topologySpreadConstraints',
+    'backup.resources.limit'
   ])
-  await t.rejects(install({ ...slips, strict: true }), /backup.shedule is unknown/)
-  await t.rejects(install({ config: { data_dir: '/other' }, strict: true }), /config.data_dir is overridden/)
+  await t.rejects(install({ config: { data_dir: '/other' } }), /config.data_dir is overridden/)
 })
 
-t.test('values that look mistaken are named, and their proper forms are not', withHelm, async t => {
-  const { notes } = await install({
+t.test('values that look mistaken are refused, and their proper forms are not', withHelm, async t => {
+  const refused = await refusedOf({
     jobs: { enabled: 'false' },
     metrics: { enabled: 'false' },
     archive: { store: 'bucket/archive' },
@@ -72,7 +74,7 @@ t.test('values that look mistaken are named, and their proper forms are not', wi
     config: { listeners: [{ name: 'outside', auth: ['certificate'] }] },
     extraEnv: { TZ: 'UTC' }
   })
-  t.strictSame(notes.split('WARNING')[1]!.match(/(?<=^ {2})\S+/gm), [
+  t.strictSame(refused, [
     'backup.store',
     'extraEnv',
     'jobs.enabled',
@@ -81,14 +83,25 @@ t.test('values that look mistaken are named, and their proper forms are not', wi
     'resources.limits.memory',
     'config.listeners'
   ])
-  const proper = await install({
+  const proper = await refusedOf({
     metrics: { enabled: 'true' },
     archive: { store: '/archive/other', claim: 'archive' },
     backup: { store: 's3://bucket/backups', schedule: '@daily', resources: { limits: null } },
     resources: { requests: { memory: 1.5 * 2 ** 30 }, limits: { memory: '1.5Gi' } },
     config: { listeners: [{ name: 'outside', bind: '0.0.0.0:9000' }] }
   })
-  t.notMatch(proper.notes, 'WARNING')
+  t.strictSame(proper, [])
+})
+
+t.test('a schedule makes backups required, and their key displaces no role of the archive', withHelm, async t => {
+  const { map, pod } = await install({
+    backup: { schedule: '@daily', store: 's3://backups', storeSecret: 'keys' },
+    archive: { store: 's3://history' },
+    restore: { backup: 'a' },
+    config: { alerts: { backup_age: '3d' } }
+  })
+  t.strictSame(parse(map.data['mq-ringmq-0.yaml']).alerts, { backup_age: '3d', backup_required: true })
+  t.equal(pod.spec.containers[0].envFrom, undefined)
 })
 
 t.test('pods take the usual fields, and keep the labels that select them', withHelm, async t => {
@@ -162,7 +175,7 @@ t.test('the probes and Services follow the ports in config', withHelm, async t =
     [{ port: 9092, targetPort: 'kafka' }, { port: 11_300, targetPort: 'jobs' }],
     [{ port: config.bind_port }, { port: 7100 }]
   ])
-  t.match((await install({ config: { bind_port: 0 } })).notes, 'config.bind_port is 0')
+  await t.rejects(install({ config: { bind_port: 0 } }), /config.bind_port is 0/)
 })
 
 t.test('the certificate of the notes covers every name of the Service', withHelm, async t => {

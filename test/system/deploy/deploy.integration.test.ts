@@ -37,7 +37,8 @@ t.test('the chart', needs('helm'), async t => {
   t.notSame(await podOf('config.threads=4'), pod, 'a changed setting restarts them')
   t.notSame(await podOf('replicas=1'), pod, 'so does a changed replication factor')
   t.notSame(await podOf('rack.names={a,b,c}'), pod, 'and so do racks')
-  t.strictSame(await podOf('backup.schedule=@daily,backup.claim=b'), pod, 'a schedule of backups does not')
+  const scheduled = async (schedule: string) => await podOf(`backup.schedule=${schedule},backup.claim=b`)
+  t.strictSame(await scheduled('@daily'), await scheduled('@hourly'), 'another schedule of backups does not')
   await t.resolves(
     render('archive=null,backup=null,restore=null,rack=null,jobs=null,userId=null'),
     'reused values may lack sections'

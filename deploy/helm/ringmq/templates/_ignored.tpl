@@ -13,10 +13,9 @@ restore: [backup, from]
 outside: [addresses, type, annotations]
 metrics: [enabled]
 storage: [size, className]
-resources: [requests, limits, claims]
 affinity: [nodeAffinity, podAffinity, podAntiAffinity]
 {{- range list
-  "strict" "replicas" "imagePullSecrets" "config" "extraArgs" "extraEnv" "userId" "serviceAccountName" "secrets"
+  "strict" "replicas" "resources" "imagePullSecrets" "config" "extraArgs" "extraEnv" "userId" "serviceAccountName" "secrets"
   "volumeName" "clusterDomain" "podAnnotations" "podLabels" "priorityClassName" "nodeSelector" "tolerations"
   "topologySpreadConstraints" "global" "enabled"
 }}
@@ -68,7 +67,7 @@ affinity: [nodeAffinity, podAffinity, podAntiAffinity]
 {{- end }}
 {{- range $key, $value := dict "jobs" (.jobs).enabled "metrics" (.metrics).enabled }}
 {{- if and $value (kindIs "string" $value) (ne (toString $value) "true") }}
-  {{ $key }}.enabled is the string {{ quote $value }}, which opens the port; write true or false without quotes
+  {{ $key }}.enabled is the string {{ quote $value }}; write true or false without quotes
 {{- end }}
 {{- end }}
 {{- range $key, $value := dict "archive.store" (.archive).store "backup.store" $backup.store "restore.from" (.restore).from }}
@@ -78,6 +77,9 @@ affinity: [nodeAffinity, podAffinity, podAntiAffinity]
 {{- end }}
 {{- range $key, $value := dict "resources" .resources "backup.resources" $backup.resources }}
 {{- if kindIs "map" $value }}
+{{- range without (keys $value | sortAlpha) "requests" "limits" "claims" }}
+  {{ $key }}.{{ . }} is unknown; {{ $key }} has requests, limits, claims
+{{- end }}
 {{- $limit := include "ringmq.memoryBytes" $value.limits }}
 {{- if and $limit (lt (int64 $limit) (include "ringmq.memoryBytes" $value.requests | int64)) }}
   {{ $key }}.limits.memory is below {{ $key }}.requests.memory ({{ $value.requests.memory }}), which Kubernetes rejects

@@ -62,6 +62,9 @@
     "default_replication_factor" (min 3 $replicas)
     "security" (dict "mode" $mode "dir" (ternary "" "/etc/ringmq/security" (eq $mode "off")))
   }}
+  {{- if ($.Values.backup).schedule }}
+  {{- $own = set $own "alerts" (dict "backup_required" true) }}
+  {{- end }}
   {{- if $racks }}
   {{- $own = set $own "rack" (index $racks $index | toString) }}
   {{- end }}
@@ -76,7 +79,7 @@ leaves the id alone, and so restarts no other, unless it raises the replication 
 */}}
 {{- define "ringmq.settingsId" -}}
 {{- $first := list (first .Values.outside.addresses) (first ((.Values.rack).names | default list)) }}
-{{- $common := list .Values.config .Values.clusterDomain (.Values.jobs).enabled (.Values.jobs).principal .Values.metrics.enabled }}
+{{- $common := list .Values.config .Values.clusterDomain (.Values.jobs).enabled (.Values.jobs).principal .Values.metrics.enabled (empty (.Values.backup).schedule) }}
 {{- $all := list .Chart.AppVersion (include "ringmq.securityMode" .) (min 3 (int .Values.replicas)) $common $first }}
 {{- toJson $all | sha256sum | trunc 10 }}
 {{- end }}
@@ -110,7 +113,9 @@ cannot read the earlier files, so there the id goes into the name of a new Confi
 {{- define "ringmq.variables" -}}
 {{- $restored := (.Values.restore).backup }}
 {{- $archive := .Values.archive | default dict }}
-{{- with or $archive.storeSecret (and $restored (.Values.backup).storeSecret) }}
+{{- /* The key of the backups must not displace the role with which brokers reach their archive. */}}
+{{- $hasBucket := regexMatch "^(?i)\\s*s3://" (toString $archive.store) }}
+{{- with or $archive.storeSecret (and $restored (not $hasBucket) (.Values.backup).storeSecret) }}
 envFrom: [{ secretRef: { name: {{ quote . }} } }]
 {{- end }}
 env:

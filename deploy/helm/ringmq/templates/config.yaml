@@ -1,9 +1,8 @@
 {{- include "ringmq.fillEmptyValues" . }}
 {{- $name := include "ringmq.name" . }}
 {{- $current := include "ringmq.configMap" . }}
-{{- $ignored := include "ringmq.ignored" . }}
-{{- if and $ignored (eq (toString .Values.strict) "true") }}
-{{- fail (print "strict is set, and these values would be ignored or look mistaken:" $ignored) }}
+{{- with include "ringmq.ignored" . }}
+{{- fail (print "these values would be ignored or look mistaken:" .) }}
 {{- end }}
 {{- /* Earlier files stay while pods may use them. The StatefulSet tells, because a deployer may not read pods. */}}
 {{- $files := dict }}
