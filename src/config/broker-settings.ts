@@ -328,7 +328,7 @@ export const settings = {
     '',
     listOf(webHost),
     "Further host names under which browsers reach the console, such as a proxy's. On the loopback address, " +
-      "`/metrics` and `/cluster/status` need them too, unless they require a login"
+      '`/metrics` and `/cluster/status` need them too, unless they require a login'
   ),
 
   raftAddr: setting(

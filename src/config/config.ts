@@ -184,7 +184,7 @@ function checkDiscovery (
   }
 }
 
-/** Matches the variables that Kubernetes sets for a service named ringmq, and Docker for a link. They are no settings. */
+/** Matches the variables that Kubernetes sets for a service named ringmq, and Docker for such a link. */
 const serviceVariable =
   /^RINGMQ_(\w+_)?(SERVICE_(HOST|PORT)(_\w+)?|PORT_\d+_(TCP|UDP)(_\w+)?|PORT=(tcp|udp):.*|NAME=\/.*|ENV_\w+)(=|$)/
 

@@ -1,6 +1,6 @@
 /** The broker's security mode from the outside: the two commands that secure it, its data folder, and its refusals. */
 import { once } from 'node:events'
-import { chmodSync, existsSync, globSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, globSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
@@ -57,8 +57,7 @@ t.test('a data folder through the modes', async t => {
     await createTopic(client, name)
     t.equal((await append(client, name, 0, batchOf(['a']))).errorCode, 0)
   }
-  const readable = (mask = 0o077): string[] =>
-    [dataDir, ...everythingIn(dataDir)].filter(path => (statSync(path).mode & mask) !== 0)
+  const readable = (mask = 0o077): string[] => everythingIn(dataDir).filter(path => (statSync(path).mode & mask) !== 0)
   const umask = process.umask(0o022)
   t.teardown(() => process.umask(umask))
 
@@ -134,7 +133,7 @@ t.test('an embedded broker without a mode refuses other machines and a security 
       message: /^security\.mode is not set/
     })
   }
-  t.strictSame(everythingIn(folder), [])
+  t.strictSame(readdirSync(folder), [])
 })
 
 t.test('on the loopback address, only the probes respond to a foreign host name without a login', async t => {

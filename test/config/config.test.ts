@@ -204,7 +204,7 @@ t.test('an advertised address is one that clients can use', async t => {
   t.match(problemsOf(() => loadConfig({ flags: { advertisedRaftAddr: '0.0.0.0:7000' } })), [
     /^--advertised-raft-addr: .* not 0\.0\.0\.0/
   ])
-  t.equal(loadConfig({ flags: { advertisedRaftAddr: 'h:7000' } }).config.advertisedRaftAddr, 'h:7000')
+  t.equal(brokerConfig({ advertisedRaftAddr: 'h:7000' }).advertisedRaftAddr, 'h:7000')
   t.match(problemsOf(() => loadConfig({ flags: { bindAddr: '127.0.0.1:9092' } })), [/^--bind-addr: .* without port/])
 })
 

@@ -104,7 +104,10 @@ export class BrokerPages implements HttpPages {
     const { logins, rights, audit, metadata } = this.#gateway
     // A port that was opened to other machines may be scraped under any name.
     if (request.listener.login !== 'required' && isLoopback(request.listener.bind.host)) {
-      const problem = hostProblem(request.host, listedHosts(config.httpHosts, config.httpPublicUrl), { broker, metadata })
+      const problem = hostProblem(request.host, listedHosts(config.httpHosts, config.httpPublicUrl), {
+        broker,
+        metadata
+      })
       if (problem !== undefined) return { status: problem.status, error: problem.detail }
     }
     if (config.securityMode === 'off') return undefined

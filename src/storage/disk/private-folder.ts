@@ -1,4 +1,4 @@
-/** Takes the permissions of other users away from a data folder that was copied, or written by a version before 0.8.0. */
+/** Takes the permissions of other users away from a data folder that was copied, or written before version 0.8.0. */
 import { chmod, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { privateModes } from './disk.ts'

@@ -30,7 +30,13 @@ export function planRemoval (
     .map(one => one.end > removedEnd ? { ...one, waitedMs: one.waitedMs + passedMs } : one)
   const added = (Object.entries(ends) as Array<[DeletionReason, number]>)
     .filter(([reason, end]) => end > 0 && !known.some(one => one.reason === reason && one.end >= end))
-    .map(([reason, end]) => ({ reason, end, atMs: Math.floor(wallMs), graceMs: Math.max(setMs, defaultMs ?? 0), waitedMs: 0 }))
+    .map(([reason, end]) => ({
+      reason,
+      end,
+      atMs: Math.floor(wallMs),
+      graceMs: Math.max(setMs, defaultMs ?? 0),
+      waitedMs: 0
+    }))
   const deletions = merged([...known, ...added])
   // A setting that has gone missing shortens no grace that has begun.
   const leftMs = ({ graceMs, waitedMs }: RecordedDeletion): number =>

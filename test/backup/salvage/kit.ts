@@ -50,7 +50,7 @@ export class Site {
   }
 
   async start (name: string, options: BrokerOptions = {}): Promise<Running> {
-    const broker = await openBroker(this.#t, { dataDir: this.path(name), threads: 1, ...options })
+    const broker = await openBroker(this.#t, { dataDir: this.path(name), threads: 1, archiveGraceMs: 0, ...options })
     const sdk = new RingMQ({ brokers: broker.address, timeout: 60_000 })
     return {
       broker,

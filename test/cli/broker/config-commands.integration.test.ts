@@ -108,8 +108,7 @@ t.test('show says where each value comes from, in a form that a file takes', asy
 })
 
 t.test("the image's folder holds the data, and the file names an empty one", async t => {
-  const withData = { meta: { identity: '' } }
-  const dir = t.testdir({ usual: withData, moved: withData, 'broker.yaml': '' })
+  const dir = t.testdir({ usual: { meta: { identity: '' } }, moved: { meta: { identity: '' } } })
   process.env.RINGMQ_DEFAULT_DATA_DIR = join(dir, 'usual')
   t.teardown(() => {
     delete process.env.RINGMQ_DEFAULT_DATA_DIR

@@ -40,7 +40,10 @@ async function install (values: object) {
 
 /** Returns the values for which the chart refuses an installation. */
 const refusedOf = async (values: object) =>
-  await install(values).then(() => [], ({ message }: Error) => message.split('look mistaken:')[1]!.match(/(?<=^ {2})\S+/gm))
+  await install(values).then(
+    () => [],
+    ({ message }: Error) => message.split('look mistaken:')[1]!.match(/(?<=^ {2})\S+/gm)
+  )
 
 t.test('values that would be ignored are refused', withHelm, async t => {
   const slips = {

@@ -150,6 +150,8 @@ t.test('its configuration files are valid', async t => {
   t.ok(files.length > 0)
   for (const { code, place } of files) {
     const file = { name: place, text: code }
-    t.doesNotThrow(() => isClientFile(file) ? loadClient({}, file, {}) : loadConfig({ file }), place)
+    // Such a block adds to the file of a secured broker.
+    const flags = /^security:\n(?![^]*mode:)/.test(code) ? { securityMode: 'on', securityDir: 'security/broker' } : {}
+    t.doesNotThrow(() => isClientFile(file) ? loadClient({}, file, {}) : loadConfig({ file, flags }), place)
   }
 })

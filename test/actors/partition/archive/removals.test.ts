@@ -4,7 +4,7 @@ import { removalTiming } from '../../../../src/actors/partition/archive/removals
 import { graceBackoff } from '../../../../src/actors/common/grace-timer.ts'
 import { ArchiveError } from '../../../../src/storage/tiering/archive-io.ts'
 import { noGrace } from '../../../../src/config/agreed-retention.ts'
-import { endInName, objectName } from '../../../../src/protocol/domain/archive.ts'
+import { objectName } from '../../../../src/protocol/domain/archive.ts'
 import { readArchiveManifests } from '../../../../src/storage/objects/archive-manifests.ts'
 import { EndMarks } from '../../../../src/storage/objects/end-marks.ts'
 import { directory } from '../../../replication/replica/kit.ts'

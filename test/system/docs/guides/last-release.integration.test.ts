@@ -28,7 +28,10 @@ interface Break {
 
 /** What fails with today's package. */
 const breaks: Readonly<Record<string, Break>> = {
-  'README.md': { step: '`--security off` to stay open', edits: { 'ringmq broker --': 'ringmq broker --security off --' } }
+  'README.md': {
+    step: '`--security off` to stay open',
+    edits: { 'ringmq broker --': 'ringmq broker --security off --' }
+  }
 }
 
 /** The options of the changed pages that need any, as in the release's own tests. */
@@ -36,7 +39,7 @@ const options: Readonly<Record<string, GuideOptions>> = {}
 
 /** What has changed but needs tools that this test lacks, such as Java, with the reason why it still works. */
 const judgedByHand: Readonly<Record<string, string>> = {
-  'README.md': "only its command for Docker has changed, and with the step it is today's"
+  'README.md': "only its command for Docker has changed, and with the step it is that of today's README"
 }
 
 const guides = ['README.md', 'docs/tour.md', 'docs/guides/*.md', 'docs/security/*.md']
