@@ -10,6 +10,7 @@ export type RuntimeEvent =
     readonly restartMs: number
     readonly error: Error
   } |
+  { readonly kind: 'actor-reopens', readonly actor: ActorId, readonly reason: string } |
   { readonly kind: 'actor-given-up', readonly actor: ActorId, readonly attempt: number, readonly error: Error } |
   { readonly kind: 'actor-close-failed', readonly actor: ActorId, readonly error: Error } |
   /**

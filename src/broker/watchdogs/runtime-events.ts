@@ -16,6 +16,9 @@ export function logRuntimeEvents (logger: Logger, counters: ThreadCounters): OnR
         counters.add(metrics.actorRestarts)
         logger.error(fields, 'actor crashed; restarting it')
         break
+      case 'actor-reopens':
+        logger.warn(fields, 'a replica opens its log again')
+        break
       case 'close-progressed':
         logger.debug(fields, 'actors closed')
         break

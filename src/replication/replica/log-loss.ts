@@ -7,6 +7,7 @@ import type { Effect, Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/ids.ts'
 import type { LogLossOver, LogDiverged, Verdict } from './log-loss-markers.ts'
 import type { Outbox } from '../../runtime/actor.ts'
+import { Reopening } from '../../runtime/actors/cell.ts'
 
 interface RetryRemoval extends Message {
   readonly kind: 'note-again'
@@ -90,7 +91,7 @@ export class ReplicaLogLoss {
           this.#discardReason = undefined
           break
         }
-        throw new Error(this.#discardReason)
+        throw new Reopening(this.#discardReason)
     }
   }
 }

@@ -5,7 +5,7 @@ import type { Message } from '../../base/effect.ts'
 import type { ActorId, ThreadIndex } from '../../base/ids.ts'
 import { isError } from '../../base/host/realms.ts'
 import type { Actor, Undeliverable } from '../actor.ts'
-import { type ActorContext, type Cell, Postponed, Unstartable } from './cell.ts'
+import { type ActorContext, type Cell, Postponed, Reopening, Unstartable } from './cell.ts'
 import { ActorState, stateOf, versionOf, type Placement } from './placement.ts'
 import type { OnRuntimeEvent } from '../runtime-event.ts'
 import { afterRunningFor, type Scheduler } from './scheduler.ts'
@@ -159,8 +159,7 @@ export class ActorLifecycle {
     this.#close(cell).then(() => {
       if (!leaves && cell.effectEpoch === effectEpoch) return this.#retry(cell, thrown)
       // The actor has been moved or stopped, but its error must still reach the log.
-      const error = errorOf(thrown)
-      this.#host.onEvent({ kind: 'actor-crashed', actor: cell.self, attempt: cell.attempt + 1, restartMs: 0, error })
+      this.#reportRestart(cell.self, errorOf(thrown), cell.attempt + 1, 0)
     })
   }
 
@@ -225,8 +224,13 @@ export class ActorLifecycle {
       return
     }
     const restartMs = backOffMs({ firstMs: limits.restartFirstMs, msMax: limits.restartMsMax }, attempt)
-    onEvent({ kind: 'actor-crashed', actor: cell.self, attempt, restartMs, error })
+    this.#reportRestart(cell.self, error, attempt, restartMs)
     this.#launchAfter(restartMs, cell)
+  }
+
+  #reportRestart (actor: ActorId, error: Error, attempt: number, restartMs: number): void {
+    if (error instanceof Reopening) this.#host.onEvent({ kind: 'actor-reopens', actor, reason: error.message })
+    else this.#host.onEvent({ kind: 'actor-crashed', actor, attempt, restartMs, error })
   }
 
   #launchAfter (delayMs: number, cell: Cell): void {

@@ -40,6 +40,11 @@ export class Postponed extends Error {
   override name = 'Postponed'
 }
 
+/** Thrown by a running actor that must be built again from its files. It restarts, but this is no crash. */
+export class Reopening extends Error {
+  override name = 'Reopening'
+}
+
 /**
  * Loads an actor's state and creates the actor. It may be called again after a crash. A failed call is retried later,
  * unless the error is {@link Unstartable}.
@@ -82,7 +87,7 @@ export class Cell implements Outbox {
   incarnation = 0
   /** The sequence number, from 1, of the actor's latest request. It forms the low bits of the correlation id. */
   #request = 0
-  /** The number of consecutive crashes and failed starts. */
+  /** The number of consecutive restarts and failed starts. */
   attempt = 0
   /** The time at which the actor's current instance began to run. */
   runningSince = 0

@@ -113,12 +113,13 @@ export class CompactedCluster extends TransactionCluster {
 
   /** The number of times that a replica has discarded its log because of the leader's generation. */
   get discards (): number {
-    return this.crashes.filter(crash => crash.includes('was compacted differently')).length
+    const reasons = [...this.nodes.values()].flatMap(({ reopenings }) => reopenings)
+    return reasons.filter(reason => reason.includes('was compacted differently')).length
   }
 
-  /** @throws if an actor has crashed for any reason other than the expected number of discarded logs */
+  /** @throws if an actor has crashed, or the number of discarded logs is not the expected one */
   async end (discards = 0): Promise<void> {
-    if (this.discards !== discards || this.crashes.length !== discards) {
+    if (this.discards !== discards || this.crashes.length > 0) {
       throw new Error(`${this.discards} logs were discarded instead of ${discards}\n${this.crashes.join('\n')}`)
     }
     await this.close()

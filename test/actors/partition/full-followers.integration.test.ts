@@ -118,6 +118,6 @@ t.test('a truncation that leaves the state outdated restarts the actor, although
   }
   cluster.links.lose = () => false
   await cluster.run(3000)
-  t.same(full.crashes.map(String), ['Error: the log was truncated below committed transaction markers'])
+  t.same([full.reopenings, full.crashes], [['the log was truncated below committed transaction markers'], []])
   t.same([full.isUp, full.state.isOutdated], [true, false])
 })

@@ -303,7 +303,7 @@ t.test("if a majority has lost committed entries, the replica that still has the
   t.ok(kept.replica.highWatermark > cluster.leader!.log.logEndOffset)
   cluster.links.apart.clear()
   await cluster.until(() => cluster.isEven, 'it holds what they do')
-  t.match(kept.crashes.map(({ message }) => message), [/committed here/])
+  t.match(kept.reopenings, [/committed here/])
   await cluster.until(() => !kept.replica.hasLogLoss, 'and is a voter like any other')
   await cluster.close()
 })

@@ -112,6 +112,8 @@ export class Node<State extends DerivedState = DerivedState> {
   reserveBytes = 0
   running = false
   crashes: Error[] = []
+  /** The reasons for its planned restarts. */
+  reopenings: string[] = []
   /** Counts the starts of its processes. */
   starts = 0
   elections = 0
@@ -181,6 +183,7 @@ export class Node<State extends DerivedState = DerivedState> {
     const system = this.system = new ActorSystem({
       scheduler,
       onEvent: event => {
+        if (event.kind === 'actor-reopens') this.reopenings.push(event.reason)
         if (event.kind === 'actor-crashed' || event.kind === 'actor-given-up' || event.kind === 'actor-close-failed') {
           this.crashes.push(event.error)
         }

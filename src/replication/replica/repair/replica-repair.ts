@@ -14,6 +14,7 @@ import { backOffMs } from '../../../base/back-off.ts'
 import type { Message } from '../../../base/effect.ts'
 import type { MemberId, Offset } from '../../../base/ids.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
+import { Reopening } from '../../../runtime/actors/cell.ts'
 import type { ReadPlan } from '../../../storage/log/log.ts'
 import type { Suspect } from '../../../storage/log/repair/damaged-segments.ts'
 import { standInBytes } from '../../../storage/log/repair/lost-segments.ts'
@@ -196,7 +197,7 @@ export class ReplicaRepair {
   #checkReplay (): void {
     const { damage: { count, replayedAt = -1 }, snapshotOffset } = this.#replica.log
     if (count > 0 || replayedAt < snapshotOffset || !this.#hasRepaired) return
-    throw new Error(`the partition opens again, because offset ${replayedAt} was damaged when it last opened`)
+    throw new Reopening(`offset ${replayedAt} was damaged when it last opened`)
   }
 
   #pause (out: Outbox, now: number): void {

@@ -10,6 +10,7 @@
 import { assert } from '../../../base/assert.ts'
 import type { MemberId, Offset } from '../../../base/ids.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
+import { Reopening } from '../../../runtime/actors/cell.ts'
 import { isDiskFull } from '../../../storage/disk/disk.ts'
 import { Interruption } from '../../../storage/log/compaction/round.ts'
 import { standInBytes } from '../../../storage/log/repair/lost-segments.ts'
@@ -114,7 +115,7 @@ export class SegmentRepair {
     if (isGone && log.logStartOffset >= end) {
       await log.damage.removeStandIn(this.#segment)
       await task.inActor(() => {
-        throw new Error('the partition opens again, without the pending messages of its lost oldest segment')
+        throw new Reopening('no replica has the pending messages of its lost oldest segment')
       })
     }
     await task.inActor((out, now) => {

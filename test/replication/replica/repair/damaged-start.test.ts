@@ -40,7 +40,7 @@ for (const [name, field] of Object.entries({ ...checked, whole: undefined })) {
     await cluster.fill(3)
     await cluster.even()
     t.ok(filesOf(cluster.leader!).subarray(0, whole.length).equals(whole))
-    t.same([cluster.difference(), cluster.crashes.filter(one => !String(one).includes('opens again'))], [undefined, []])
+    t.same([cluster.difference(), cluster.crashes], [undefined, []])
   })
 }
 

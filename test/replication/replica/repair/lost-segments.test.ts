@@ -36,8 +36,8 @@ async function restartWithout (
 }
 
 async function replaced (t: Test, cluster: TransactionCluster, node: Replying): Promise<void> {
-  await cluster.until(() => node.crashes.length > 0, 'the replacement', 90_000)
-  t.match(node.crashes.splice(0), [{ message: /cannot be repaired, so this log is discarded/ }])
+  await cluster.until(() => node.reopenings.length > 0, 'the replacement', 90_000)
+  t.match(node.reopenings.splice(0), [/cannot be repaired, so this log is discarded/])
   await cluster.run(5000)
   t.same([node.replica.hasLogLoss, node.log.damage.count], [false, 0])
 }
@@ -141,13 +141,12 @@ t.test('all replicas have lost a file of delayed messages, and deliver the other
 t.test('two followers must give up their logs, and do so one after the other', async t => {
   const [cluster, ...nodes] = await beyondRepair(t, 2)
   for (const node of nodes) node.start()
-  await cluster.until(() => nodes.some(node => node.crashes.length > 0), 'a replacement', 90_000)
-  const [first, second] = nodes[0]!.crashes.length > 0 ? nodes : nodes.toReversed()
+  await cluster.until(() => nodes.some(node => node.reopenings.length > 0), 'a replacement', 90_000)
+  const [first, second] = nodes[0]!.reopenings.length > 0 ? nodes : nodes.toReversed()
   first!.disk.fault = operation => operation === 'write' ? 'ENOSPC' : undefined
   await cluster.run(120_000)
-  t.same(second!.crashes, [], 'the first has not caught up')
+  t.same(second!.reopenings, [], 'the first has not caught up')
   first!.disk.fault = undefined
-  first!.crashes.splice(1)
   for (const node of [first!, second!]) await replaced(t, cluster, node)
   t.equal(cluster.difference(), undefined)
 })
@@ -158,7 +157,7 @@ t.test('a follower keeps its log while the other is away', async t => {
   await other.stop()
   node!.start()
   await cluster.run(120_000)
-  t.same([outcomesOf(node!), node!.crashes], [['whole-log'], []])
+  t.same([outcomesOf(node!), node!.reopenings], [['whole-log'], []])
   other.start()
   await replaced(t, cluster, node!)
 })
@@ -172,7 +171,7 @@ t.test('a follower keeps its log if the leader turns out to be damaged elsewhere
   }
   node!.start()
   await cluster.run(120_000)
-  t.same([node!.crashes, others.some(({ log }) => log.damage.count > 0)], [[], true])
+  t.same([node!.reopenings, others.some(({ log }) => log.damage.count > 0)], [[], true])
   for (const other of others) other.disk.fault = undefined
   await replaced(t, cluster, node!)
 })
@@ -181,7 +180,7 @@ t.test('one of two replicas keeps its log, because the other is no majority', as
   const [cluster, node] = await beyondRepair(t, 1, [1, 2])
   node!.start()
   await cluster.run(120_000)
-  t.same([outcomesOf(node!).at(-1), node!.crashes], ['whole-log', []])
+  t.same([outcomesOf(node!).at(-1), node!.reopenings], ['whole-log', []])
 })
 
 t.test('an only replica begins after its lost oldest file', async t => {

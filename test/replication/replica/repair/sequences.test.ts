@@ -290,8 +290,8 @@ t.test('a replica is killed, and meets the damage when it replays its log', asyn
     flip(node, 4, field)
     node.crash(false)
     node.start()
-    await cluster.until(() => node.crashes.length > 0, 'the restart')
-    t.match(node.crashes.splice(0), [{ message: /opens again, because offset 4 was damaged/ }])
+    await cluster.until(() => node.reopenings.length > 0, 'the restart')
+    t.same([node.reopenings.splice(0), node.crashes], [['offset 4 was damaged when it last opened'], []])
     await cluster.run(3000)
     t.same([node.state.describeProducers(), cluster.difference(), node.replica.hasLogLoss], [right, undefined, false])
   }
@@ -315,7 +315,7 @@ t.test('the state from a damaged replay is never saved, although the repair take
   await cluster.run(700_000)
   t.ok(leader.log.snapshotOffset > 4 && node.log.snapshotOffset <= 4)
   node.disk.fault = undefined
-  await cluster.until(() => node.crashes.splice(0).length > 0, 'the restart', 90_000)
+  await cluster.until(() => node.reopenings.length > 0, 'the restart', 90_000)
   await cluster.run(3000)
   t.same(node.state.describeProducers(), leader.state.describeProducers())
   await cluster.close()
