@@ -1,5 +1,6 @@
 /** The requests that fetch sessions send to partitions, and when they end. */
 import t, { type Test } from 'tap'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { batchOf, fetchFrom, openFetchSession } from '../../../broker/requests.ts'
 import { until } from '../../../support/until.ts'
 import { type AnyMessage, fetched, NetworkKit, partitionId, topic } from '../../network-kit.ts'
@@ -9,12 +10,14 @@ const memory = batchOf(['a'])
 /** The partitions share a few actors, and are told apart by their offsets. */
 const at = (partition: number, read = 0) => ({ topic, partition, offset: 10 * partition + read })
 
-async function open (t: Test, partitions: number) {
+/** @param damaged  the partition whose file cannot be read */
+async function open (t: Test, partitions: number, damaged = -1) {
   const received: string[] = []
   const subscriptions = new Map<number, AnyMessage>()
   const ends = Array.from({ length: partitions }, (_, partition) => at(partition).offset)
   const kit = await NetworkKit.open(t, {
     partitions,
+    reader: { read: (_directory, _plan, _bytes, _isFirst, done) => done(new Error('damaged'), undefined) },
     react: (message, out) => {
       if (message.kind !== 'commit') received.push(message.beyond >= 0 ? 'subscribe' : message.kind)
       if (message.kind === 'unwatch') subscriptions.delete(message.correlation)
@@ -23,7 +26,8 @@ async function open (t: Test, partitions: number) {
         const end = ends[Math.floor(subscription.offset / 10)]!
         if (end <= subscription.beyond) continue
         subscriptions.delete(subscription.correlation)
-        const plan = end > subscription.offset ? { bytes: memory.length, memory } : null
+        const place = subscription.offset === at(damaged).offset ? {} : { memory }
+        const plan = end > subscription.offset ? { bytes: memory.length, ...place } : null
         fetched(subscription, out, { highWatermark: end, lastStableOffset: end, plan })
       }
     }
@@ -53,6 +57,21 @@ t.test('a batch costs one request among 300 partitions, and two if it comes betw
   t.match(await next([], forLong), [{ index: 9, highWatermark: 93 }], 'a subscription has ended between fetches')
   await next([at(9, 3)], { maxWaitMs: 1 })
   t.same(received, ['fetch', 'subscribe'])
+})
+
+t.test('a fetch that has only a storage error waits for its time, or for the records of another partition', async t => {
+  const { kit, received, commit, whenWaiting, all } = await open(t, 2, 0)
+  const next = await openFetchSession(await kit.connect(t), all)
+  const failed = { index: 0, errorCode: ErrorCode.KAFKA_STORAGE_ERROR }
+  commit(0)
+  t.match(await next([], { maxWaitMs: 20 }), [failed])
+  received.length = 0
+  const waiting = next([], forLong)
+  await whenWaiting()
+  commit(0)
+  commit(1)
+  t.match(await waiting, [failed, { index: 1, errorCode: ErrorCode.NONE, highWatermark: 11 }])
+  t.same(received, ['fetch'], 'the damaged partition is asked once')
 })
 
 t.test('a removed partition has no subscription, and is listed when it returns', async t => {

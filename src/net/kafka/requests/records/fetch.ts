@@ -16,6 +16,8 @@
  * While records are downloaded from the archive, a fetch that would be empty also waits beyond its own limit, because
  * some clients take an empty response for the end. Java's fetches and incremental ones do not, since their clients omit
  * busy partitions, which would wait too.
+ *
+ * A fetch that has nothing but storage errors waits like an empty one, because some clients repeat it without a pause.
  */
 import { noActor, noNode, type TopicImage } from '../../../../actors/controller/messages.ts'
 import type { Fetch, Fetched, SpansSeen } from '../../../../actors/partition/messages.ts'
@@ -78,6 +80,7 @@ const none: readonly never[] = []
 const keyOf = ({ name, topicId }: FetchTopic): string => name || topicId
 const isDownloading = (part: FetchPart): boolean => part.isDownloading
 const hasResult = (part: FetchPart): boolean => part.plan !== null || part.isUrgent
+const isUnreadable = (part: FetchPart): boolean => part.errorCode === ErrorCode.KAFKA_STORAGE_ERROR
 /** An archived partition offers nothing for later, because only being asked keeps its downloads going. */
 const offeredBytes = ({ plan, askedBytesMax }: FetchPart): number =>
   plan === null || plan.isCold === true ? 0 : Math.min(plan.memory?.length ?? plan.bytes, askedBytesMax)
@@ -150,6 +153,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   #timer: TimerId | undefined
   #willResubscribe = false
   #isInterrupted = false
+  #hasWaitedAgain = false
   /** Whether a partition has a result that must be reported at once. */
   #isUrgent = false
   /** The bytes that are available in all partitions. It is a running total, so that each reply is cheap. */
@@ -392,7 +396,8 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   #subscribeAll (): void {
     // A reply can arrive synchronously and end the wait, so recheck the phase.
     for (let i = 0; i < this.#parts.length && this.#phase === 'subscribe'; i++) {
-      if (!this.#subscribe(this.#parts[i]!)) this.#shortenWait()
+      const part = this.#parts[i]!
+      if (!isUnreadable(part) && !this.#subscribe(part)) this.#shortenWait()
     }
   }
 
@@ -579,14 +584,35 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     if (this.#hasRecords || this.#isInterrupted || !this.#parts.some(isDownloading)) return false
     const leftMs = Math.floor(startedAt + downloadWaitMsMax - this.#context.gateway.now)
     if (leftMs <= 0 || this.#parts.some(hasResult)) return false
+    this.#waitMs = downloadWaitMsMax
+    this.#waitAgain(leftMs)
+    return true
+  }
+
+  /** Waits for the other partitions if the response would have only storage errors, unless a wait has led to those. */
+  #waitAfterErrors (): boolean {
+    if (this.#hasRecords || this.#isInterrupted || this.#hasWaitedAgain) return false
+    const parts = this.#parts
+    if (!parts.some(isUnreadable) || parts.some(part => hasResult(part) && !isUnreadable(part))) return false
+    const leftMs = Math.floor(this.#exchange.startedAt + this.#waitMs - this.#context.gateway.now)
+    if (leftMs <= 0) return false
+    for (const part of parts) {
+      part.plan = null
+      this.#count(part)
+    }
+    this.#isUrgent = false
+    this.#waitAgain(leftMs)
+    return true
+  }
+
+  #waitAgain (ms: number): void {
+    this.#hasWaitedAgain = true
     for (const part of this.#parts) this.#session.markDue(part)
     this.#parts = this.#session.due
     this.#first = undefined
     this.#start = 0
     this.#bytesMin = 1
-    this.#waitMs = downloadWaitMsMax
-    this.#subscribeFor(leftMs)
-    return true
+    this.#subscribeFor(ms)
   }
 
   /** Waits for memory if the response would be empty only because its first batch is too large. */
@@ -631,7 +657,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   }
 
   #settle (): void {
-    if (--this.#open > 0 || this.#waitForTurn() || this.#waitForDownload()) return
+    if (--this.#open > 0 || this.#waitForTurn() || this.#waitForDownload() || this.#waitAfterErrors()) return
     this.#exchange.session.starvedPartition = this.#findStarved()
     const topics: Array<{ name: string, topicId: string, partitions: PartitionResponse[] }> = []
     let hints: LeaderHints | undefined
