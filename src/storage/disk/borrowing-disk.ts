@@ -1,6 +1,7 @@
 /**
  * Wraps a disk for the files without which a full disk could not be freed: votes, the metadata log, and the snapshots
- * that deletions wait for. A change that finds the disk full borrows from the {@link Reserve} and is repeated.
+ * and checkpoints that deletions wait for. A change that finds the disk full borrows from the {@link Reserve} and is
+ * repeated.
  */
 import { writeAt } from './checked-file.ts'
 import { type Disk, type DiskFile, errorCode } from './disk.ts'

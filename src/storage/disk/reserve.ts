@@ -7,7 +7,8 @@
  */
 import { join } from 'node:path'
 import { realTimers } from '../../base/host/real-timers.ts'
-import { syncFile, writeAt } from './checked-file.ts'
+import { seededRandom } from '../../base/prng.ts'
+import { readAt, syncFile, writeAt } from './checked-file.ts'
 import { type Disk, ignoreDiskFull, withFile } from './disk.ts'
 
 const reserveBytes = 16 << 20
@@ -29,6 +30,7 @@ export class Reserve {
   /** The size that the file had before it lent space, or 0 if it has that size again. */
   #owedSize = 0
   #hasLent = false
+  #isChecked = false
   #timer: NodeJS.Timeout | undefined
   #isClosed = false
   #last: Promise<unknown> = Promise.resolve()
@@ -45,6 +47,7 @@ export class Reserve {
    */
   async fill (): Promise<boolean> {
     return await this.#inTurn(async size => {
+      if (size > 0 && !this.#isChecked) size = await this.#dropCompressible(size)
       if (size >= reserveBytes) return true
       const freeBytes = await this.#disk.freeBytes(this.#folder)
       if (freeBytes < pieceBytes && this.#disk.usage !== undefined) {
@@ -108,16 +111,30 @@ export class Reserve {
     return done
   }
 
-  /** Writes real bytes, because neither a hole nor zeros are sure to take space. */
+  /** Empties a file of version 0.7.0, which holds only ones, once there is room for a new one. Returns the size. */
+  async #dropCompressible (size: number): Promise<number> {
+    if (shareOf(await this.#disk.freeBytes(this.#folder)) < reserveBytes) return size
+    const start = new Uint8Array(8)
+    await withFile(await this.#disk.open(this.#path, 'read'), file => readAt(file, start, 0))
+    this.#isChecked = true
+    if (start.some(byte => byte !== 1)) return size
+    await this.#disk.remove(this.#path)
+    return 0
+  }
+
+  /**
+   * Writes random bytes, because a file system may compress others. Each piece is synced, and so gets its own extent:
+   * btrfs frees none of an extent while a part of it is in use.
+   */
   async #grow (size: number, wanted: number): Promise<void> {
     if (wanted <= size) return
-    const piece = new Uint8Array(Math.min(pieceBytes, wanted - size)).fill(1)
+    const words = new Uint32Array(Math.ceil(Math.min(pieceBytes, wanted - size) / 4)).map(seededRandom(size).uint32)
+    const piece = new Uint8Array(words.buffer)
     const file = await this.#disk.open(this.#path, 'write')
     try {
       for (let at = size; at < wanted; at += piece.length) {
-        await writeAt(file, [piece.subarray(0, wanted - at)], at, false)
+        await writeAt(file, [piece.subarray(0, wanted - at)], at, true)
       }
-      await syncFile(file)
     } catch (error) {
       ignoreDiskFull(error)
     } finally {

@@ -1,4 +1,5 @@
 /** Tests how the reserve lends space to the writes of a full disk, and takes it back. */
+import { deflateSync } from 'node:zlib'
 import t, { type Test } from 'tap'
 import { borrowingDisk } from '../../../src/storage/disk/borrowing-disk.ts'
 import { replaceWhole } from '../../../src/storage/disk/checked-file.ts'
@@ -56,4 +57,20 @@ t.test('a write is not repeated if the file system has space, and the volume bel
   disk.fault = operation => operation === 'sync' ? 'ENOSPC' : undefined
   await t.rejects(write('vote', 100), { code: 'ENOSPC' })
   t.equal(reserveBytes(), 4 * mib)
+})
+
+t.test('the reserve cannot be compressed, and replaces one that can as soon as there is room', async t => {
+  const disk = new FaultyDisk()
+  const sampleBytes = 128 << 10
+  const compressedBytes = (): number => deflateSync(disk.peek('/meta/reserve').subarray(0, sampleBytes)).length
+  disk.poke('/meta/reserve', new Uint8Array(16 * mib).fill(1))
+  disk.capacity = disk.usedBytes
+  const reserve = new Reserve(disk, '/meta')
+  t.teardown(async () => await reserve.close())
+  await reserve.fill()
+  t.ok(compressedBytes() < sampleBytes)
+  disk.capacity = 100 * mib
+  t.ok(await reserve.fill())
+  t.ok(compressedBytes() >= sampleBytes)
+  t.equal(disk.sizes.get('/meta/reserve'), 16 * mib)
 })

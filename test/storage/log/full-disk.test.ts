@@ -27,6 +27,25 @@ t.test('a truncation keeps the indexes that a roll could not save', async t => {
   t.same([index!.count, maxTimestamp], [3, 1000])
 })
 
+t.test('where an overwrite needs new space, only the checkpoint of a deletion borrows', async t => {
+  const disk = new FaultyDisk({ random: seededRandom(1) })
+  let loans = 0
+  const borrow = async (): Promise<boolean> => ++loans > 0
+  const host = await LogHost.open({ directory, disk, config, borrowingDisk: borrowingDisk(disk, '/data', borrow) })
+  await write(host, 7)
+  host.log.checkpoint(host)
+  await host.rest()
+  disk.capacity = disk.usedBytes
+  disk.fault = operation => operation === 'write' && loans === 0 ? 'ENOSPC' : undefined
+  host.log.advanceHighWatermark(7 as Offset)
+  host.log.checkpoint(host)
+  await host.rest()
+  t.equal(loans, 0)
+  host.log.deleteBefore(5 as Offset, host)
+  await host.rest()
+  t.same([loans, host.log.firstOffset], [1, 5])
+})
+
 for (const isInterrupted of [false, true]) {
   t.test(`${isInterrupted ? 'an interrupted' : 'a'} reset borrows if others take the space that it frees`, async t => {
     const disk = new FaultyDisk({ random: seededRandom(1) })

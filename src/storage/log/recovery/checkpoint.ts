@@ -25,7 +25,7 @@ import { join } from 'node:path'
 import type { SpareFiles, SpareHolder } from '../../disk/spare-files.ts'
 import { crc32c, crc32cOfRange } from '../../../base/encoding/crc32c.ts'
 import type { Offset } from '../../../base/ids.ts'
-import type { Disk, DiskFile } from '../../disk/disk.ts'
+import { briefly, type Disk, type DiskFile, isDiskFull, withFile } from '../../disk/disk.ts'
 import { readWhole, replaceWhole, syncFile, writeAt } from '../../disk/checked-file.ts'
 import type { HiddenRun } from '../../../protocol/record/control-record.ts'
 
@@ -104,16 +104,23 @@ export class Checkpoint implements SpareHolder {
   /**
    * Overwrites the older of the two checkpoints in the file. Calls must not overlap.
    * @param create  writes the file if there is none yet
+   * @param borrowing  takes over if the disk is full, because on btrfs and ZFS even an overwrite needs new space
    */
-  async write (state: CheckpointState, sync: boolean, create = replaceWhole): Promise<void> {
+  async write (state: CheckpointState, sync: boolean, create = replaceWhole, borrowing?: Disk): Promise<void> {
     const sequence = this.#sequence + 1
     // The write ends later, and so needs its own copy.
     const bytes = encodeSlot(state, sequence, this.#boot).slice()
     const path = checkpointPath(this.#directory)
     // The first save creates the whole file, which gives it its disk block. Later saves overwrite one of its
     // two slots in place, so a failed sync can be repaired simply by writing again.
-    if (this.#sequence === 0) await create(this.#disk, path, [new Uint8Array(slotBytes), bytes])
-    else await this.#overwrite(path, bytes, (sequence % 2) * slotBytes, sync)
+    if (this.#sequence === 0) await create(borrowing ?? this.#disk, path, [new Uint8Array(slotBytes), bytes])
+    else {
+      const position = (sequence % 2) * slotBytes
+      await this.#overwrite(path, bytes, position, sync).catch(async (error: unknown) => {
+        if (borrowing === undefined || !isDiskFull(error)) throw error
+        await withFile(await borrowing.open(path, 'write', briefly), file => writeAt(file, [bytes], position, true))
+      })
+    }
     this.#sequence = sequence
   }
 

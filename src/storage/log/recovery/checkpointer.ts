@@ -7,7 +7,7 @@
 import type { SpareFiles } from '../../disk/spare-files.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { Checkpoint, type CheckpointState } from './checkpoint.ts'
-import { createWhole, readChecked, writeChecked } from '../../disk/checked-file.ts'
+import { createWhole, readChecked, replaceWhole, writeChecked } from '../../disk/checked-file.ts'
 import { type Disk, isDiskFull } from '../../disk/disk.ts'
 import type { LeaderEpochs } from '../leader-epochs.ts'
 import { epochsFormatVersion, epochsPath } from './recovery.ts'
@@ -32,7 +32,7 @@ export class Checkpointer {
   /** The last state that was written. */
   saved: CheckpointState | undefined
 
-  /** @param borrowing  the disk with access to its reserve, for the epoch file that a new log start needs */
+  /** @param borrowing  the disk with access to its reserve, for the files that a new log start needs */
   constructor (disk: Disk, directory: string, boot: number, sequence: number, spares?: SpareFiles, borrowing = disk) {
     this.#borrowing = borrowing
     this.#disk = disk
@@ -56,12 +56,12 @@ export class Checkpointer {
     // now, so that they still match `state`.
     const terms = version === this.#epochsSaved ? undefined : epochs.encode()
     const saved = this.#last.then(async () => {
-      const write = (): Promise<void> => this.#write(this.#updated(state), sync)
+      const freesSpace = truncates || state.logStartOffset > (this.saved?.logStartOffset ?? 0)
+      const disk = freesSpace ? this.#borrowing : this.#disk
+      const write = (): Promise<void> => this.#write(this.#updated(state), sync, freesSpace)
       const claimsLess = this.saved !== undefined && state.written.offset < this.saved.written.offset
       if (claimsLess) await write()
       if (terms !== undefined && version !== this.#epochsSaved) {
-        const freesSpace = truncates || state.logStartOffset > (this.saved?.logStartOffset ?? 0)
-        const disk = freesSpace ? this.#borrowing : this.#disk
         await writeChecked(disk, epochsPath(this.#directory), epochsFormatVersion, terms).catch(async error => {
           if (!isDiskFull(error) || !await this.#hasEpochs(terms)) throw error
         })
@@ -117,9 +117,9 @@ export class Checkpointer {
     this.#epochsSaved = 0
   }
 
-  async #write (state: CheckpointState, sync: boolean): Promise<void> {
+  async #write (state: CheckpointState, sync: boolean, freesSpace: boolean): Promise<void> {
     this.#onDisk = undefined
-    await this.#checkpoint.write(state, sync)
+    await this.#checkpoint.write(state, sync, replaceWhole, freesSpace ? this.#borrowing : undefined)
     this.#onDisk = state
   }
 
@@ -137,7 +137,7 @@ export class Checkpointer {
       const last = this.#onDisk
       if (last === undefined || start > this.startMax) throw new Error('the last checkpoint does not cover the start')
       const visible = last.visible && { start: visibleStart, end: last.visible.end }
-      await this.#write(start > last.logStartOffset ? { ...last, logStartOffset: start, visible } : last, true)
+      await this.#write(start > last.logStartOffset ? { ...last, logStartOffset: start, visible } : last, true, true)
     })
     this.#last = saved.catch(() => {})
     return saved
