@@ -20,7 +20,7 @@ export class Announcements {
   /** The assignment that the group had fully adopted at the last report, if it had. */
   #settledGeneration: number | undefined
   #deletedEnd = 0
-  /** The number of in-sync voters at the last check, the leader included. */
+  /** The number of in-sync voters at the last check. It includes the leader, and followers that wait for a repair. */
   inSyncCount = 0
   /** The newest term that was reported; 0 if none was. */
   term = 0
@@ -61,8 +61,9 @@ export class Announcements {
     const { term } = replica
     this.term = term
     this.#version = replica.state.configurations.version
-    const inSync: readonly MemberId[] = replica.inSync()
-    this.inSyncCount = inSync.length
+    const following = replica.inSync()
+    this.inSyncCount = following.length
+    const inSync = following.filter(member => !replica.repair.damagedMembers.has(member))
     const { voters } = replica.committedConfiguration
     const joint = !replica.settled
     this.#settledGeneration = joint ? undefined : generation

@@ -128,7 +128,7 @@ export class PlacedReplica {
   get isDraining (): boolean {
     return this.#drain.isActive
   }
-  /** The number of in-sync voters at the last check, the leader included. */
+  /** See {@link Announcements.inSyncCount}. */
   get inSyncCount (): number {
     return this.#announcements.inSyncCount
   }
@@ -161,7 +161,10 @@ export class PlacedReplica {
   receive (message: Message, out: Outbox, now: number): boolean {
     this.resumeHandOver(out, now)
     if (this.#held.isOver(now)) this.#release(out, now)
-    if (this.#replica.repair.receive(message, out, now)) return true
+    if (this.#replica.repair.receive(message, out, now)) {
+      if (this.#leads && this.#announcements.isDue) this.follow(out, now)
+      return true
+    }
     if (this.#held.holds && 'replyTo' in message) {
       this.#held.add(message as Request, now)
       return true
@@ -172,7 +175,8 @@ export class PlacedReplica {
         this.#assign(placement, out, now)
         return true
       case 'transfer-leader':
-        if (this.#replica.role !== 'leader' || this.#replica.repair.wouldReturn(placement.to, now)) return true
+        // A damaged member would hand the leadership straight back.
+        if (this.#replica.role !== 'leader' || this.#replica.repair.damagedMembers.has(placement.to)) return true
         this.#planned.to = placement.to
         this.#beginDrain(out, now)
         return true

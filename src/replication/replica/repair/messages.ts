@@ -29,7 +29,7 @@ export const repairRequests = {
     offset: integerOf<Offset>(0),
     /** The first batch is returned even if it is larger. */
     bytesMax: integerOf(1, stepBytes),
-    /** The requester, if an earlier attempt of its repair has failed. Otherwise it is 0. */
+    /** The requester, or 0 if it has no damage and only asks whether the receiver has. */
     stuckMember: isCount
   }),
   /** A follower asks its leader whether it may give up its log. */

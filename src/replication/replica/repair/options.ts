@@ -3,6 +3,7 @@ import type { MemberId, Offset, Term } from '../../../base/ids.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import type { Configuration } from '../../raft/configuration.ts'
+import type { InSyncSet } from '../../raft/in-sync.ts'
 import type { Role } from '../../raft/member.ts'
 import type { ReplicaState } from '../replica-state.ts'
 import type { ThreadRepairs } from './thread-repairs.ts'
@@ -13,6 +14,7 @@ export interface RepairedReplica {
   readonly state: ReplicaState
   readonly role: Role
   readonly configuration: Configuration
+  readonly inSyncSet: InSyncSet
   readonly highWatermark: Offset
   readonly hasLogLoss: boolean
   readonly isAlone: boolean

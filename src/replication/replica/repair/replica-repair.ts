@@ -26,6 +26,7 @@ import { trimmedTo } from '../entries.ts'
 import type { AskPartition } from '../link-messages.ts'
 import type { ReplicaOptions } from '../options.ts'
 import { ActorTask } from './actor-task.ts'
+import { DamagedMembers } from './damaged-members.ts'
 import type { AskMember } from './intact-copies.ts'
 import type { AskToReplace, BatchesRead, DamageSeen, ReadBatches, ReplacementDecided } from './messages.ts'
 import type { RepairedReplica, RepairOutcome } from './options.ts'
@@ -45,14 +46,16 @@ const retry = { firstMs: 100, msMax: 10_000 }
 /** An attempt may copy much before it fails, so the next one waits at least this many times as long as it took. */
 const pauseFactor = 4
 const replyMs = 5000
-const stuckMs = 1.5 * retry.msMax
 /** Waiting for other work on the log is normal, and is reported only after this long. */
 const busyMsMax = 60_000
 /** No client gets more in one fetch, unless that is a single batch. */
 const hintBytesMax = 8 << 20
 const noBytes = new Uint8Array(0)
+/** No log reaches this offset, so the reply only tells the replica's state. */
+const statusRequest = { kind: 'read-batches', offset: Number.MAX_SAFE_INTEGER, bytesMax: 1, stuckMember: noMember }
 
 export class ReplicaRepair {
+  readonly damagedMembers: DamagedMembers
   readonly #replica: RepairedReplica
   readonly #options: ReplicaOptions
   readonly #segments = new WeakMap<Segment, SegmentRepair>()
@@ -66,22 +69,18 @@ export class ReplicaRepair {
   #hasRepaired = false
   /** Whether known damage waits for a timer. New damage does not. */
   #isPaused = false
-  /** The last member that has said that it cannot repair itself. */
-  #stuck = { member: noMember as number, untilMs: 0 }
 
   constructor (replica: RepairedReplica, options: ReplicaOptions) {
     this.#replica = replica
     this.#options = options
     this.#consent = new ReplacementConsent(replica)
+    const { peers, group } = options
+    this.damagedMembers = new DamagedMembers(replica, (to, out) =>
+      out.ask<AskPartition>(peers, { kind: 'ask-partition', to, group, body: statusRequest, waitMs: replyMs }, 2 * replyMs))
   }
 
   get isWorking (): boolean {
     return this.#task !== undefined
-  }
-
-  /** Whether a member would hand the leadership straight back, because only this replica is intact. */
-  wouldReturn (member: MemberId, now: number): boolean {
-    return member === this.#stuck.member && now < this.#stuck.untilMs && this.#replica.log.damage.count === 0
   }
 
   start (out: Outbox, handOver: HandOver): void {
@@ -109,7 +108,7 @@ export class ReplicaRepair {
     const message = any as RepairMessage
     switch (message.kind) {
       case 'read-batches':
-        if (message.stuckMember !== noMember) this.#stuck = { member: message.stuckMember, untilMs: now + stuckMs }
+        if (message.stuckMember !== noMember) this.damagedMembers.add(message.stuckMember as MemberId, out)
         this.#load(message, out)
         return true
       case 'batches-loaded':
@@ -140,7 +139,7 @@ export class ReplicaRepair {
       case 'repair-wanted':
         break
       default:
-        return this.#task?.receive(any, out, now) === true
+        return this.#task?.receive(any, out, now) === true || this.damagedMembers.receive(any, out)
     }
     this.#maybeBegin(out, now)
     return true
@@ -257,7 +256,7 @@ export class ReplicaRepair {
   async #attempt (task: ActorTask, segment: Segment): Promise<void> {
     const { repairs, hasMetadata, onRepair } = this.#options.repair
     const ask: AskMember = async (to, offset, bytesMax) => {
-      const stuckMember = repair.reported === undefined ? noMember : this.#replica.self
+      const stuckMember = this.#replica.self
       const reply = await this.#ask(task, to, { kind: 'read-batches', offset, bytesMax, stuckMember } as Message)
       return reply?.kind === 'batches-read' ? reply as BatchesRead : undefined
     }

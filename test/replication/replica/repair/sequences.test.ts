@@ -2,6 +2,7 @@
 import t, { type Test } from 'tap'
 import type { Offset } from '../../../../src/base/ids.ts'
 import type { BatchesRead } from '../../../../src/replication/replica/repair/messages.ts'
+import type { LeaderElected } from '../../../../src/replication/replica/placement-messages.ts'
 import { segmentPath } from '../../../../src/storage/log/segments/segment.ts'
 import {
   PartitionCluster,
@@ -37,6 +38,9 @@ async function repaired (t: Test, cluster: PartitionCluster, ...nodes: Replying[
 }
 
 const namesOf = ({ disk }: Replying): string[] => [...disk.sizes.keys()].map(path => path.split('/').at(-1)!)
+
+const reportedInSync = ({ told }: Replying): number[] =>
+  (told.findLast(({ kind }) => kind === 'leader-elected') as LeaderElected).inSync.toSorted()
 
 t.test('one bit changes, in each field of a batch in turn', async t => {
   const cluster = await filled(t)
@@ -83,6 +87,7 @@ t.test('all copies have the same damage, so nothing changes until one of them ca
   t.same(cluster.live.map(({ log }) => log.damage.count), [1, 1, 1])
   t.equal(cluster.leader!.replica.term, term, 'the lead does not go round')
   t.ok(cluster.links.sent.get('read-batches')! < 200)
+  t.same(reportedInSync(leader), [1, 2, 3], 'no follower is worse than the leader')
   undo!()
   await reported(cluster, cluster.at(1), 'readable')
   await repaired(t, cluster, cluster.at(2), cluster.at(3))
@@ -233,8 +238,10 @@ t.test('the disk has no room for the copy, so the leader only hands over until i
   successor.tell({ kind: 'transfer-leader', to: node.member })
   await cluster.run(500)
   t.equal(cluster.leader, successor, 'the leadership does not return meanwhile')
+  t.same(reportedInSync(successor), [1, 2, 3].filter(member => member !== node.member))
   node.disk.capacity = Infinity
   await repaired(t, cluster, node)
+  await cluster.until(() => reportedInSync(successor).length === 3, 'it is in sync again')
 })
 
 t.test('the segment is deleted during its repair', async t => {
