@@ -246,12 +246,16 @@ export class Replica {
   /**
    * Whether the voters other than `member` are a majority that has caught up, can vote, and has answered the given
    * round of {@link readIndex}. Only the leader may call this.
+   *
+   * Of two voters, the leader has all that is committed, but commits wait for the copy. Only internal logs accept that.
    */
   canSpare (member: MemberId, round: number): boolean {
+    const isPair = this.#options.isInternal === true && this.configuration.voters.length === 2
     return hasQuorum(this.configuration, voter => {
       const follower = this.#raft!.leading!.progress.get(voter)
       if (follower === undefined) return voter === this.self
-      return voter !== member && follower.readRound >= round && follower.whole && follower.syncStatus.isCaughtUp
+      return (voter !== member || isPair) && follower.readRound >= round && follower.whole &&
+        follower.syncStatus.isCaughtUp
     })
   }
 

@@ -42,6 +42,8 @@ export class NoCopy extends Error {
 const checkedFrom = 21
 
 export class IntactCopies {
+  /** Whether an intact replica has said that it has deleted a batch that was asked for. */
+  isDeleted = false
   readonly #replica: RepairedReplica
   readonly #ask: AskMember
   /** The other members. The one that has last helped comes first. */
@@ -135,6 +137,7 @@ export class IntactCopies {
   async #read (member: MemberId, offset: Offset, end: number, bytesMax: number) {
     const reply = await this.#ask(member, offset, bytesMax)
     if (reply === undefined) return undefined
+    this.isDeleted ||= reply.isGone && !reply.isDamaged
     this.#cleanTo = Math.max(this.#cleanTo, reply.cleanTo)
     this.#purgeTo = Math.max(this.#purgeTo, reply.purgeTo)
     const found = soundStart(reply.batches, { offset, end, terms: this.#replica.log.terms })

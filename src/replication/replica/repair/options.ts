@@ -27,7 +27,7 @@ export interface RepairedReplica {
 
 /**
  * `readable` means that the damage has gone by itself, `busy` that other work on the log must end first, `whole-log`
- * that only a new copy of the whole log can help, and `deleted` that all replicas have lost their oldest file.
+ * that only a new copy of the whole log can help, and `deleted` that the segment is deleted, as on all other replicas.
  */
 export type RepairOutcome =
   'repaired' |

@@ -2,8 +2,8 @@
  * Decides, on a leader, whether a follower that cannot repair a segment may give up its log and copy the leader's.
  *
  * Invariant: at most one replica at a time lacks its log for this reason, and another is known to be intact. The leader
- * first reads its own log, and the other voters must be a majority that has caught up. A follower acts on the consent
- * only in the term in which it asked. A later leader counts it only after a response in the later term.
+ * first reads its own log, and the group must be able to spare the follower. A follower acts on the consent only in the
+ * term in which it asked. A later leader counts it only after a response in the later term.
  */
 import type { MemberId } from '../../../base/ids.ts'
 import type { Outbox } from '../../../runtime/actor.ts'

@@ -64,9 +64,7 @@ export class SegmentRepair {
     if (damage === undefined) return log.damage.clear(segment) ? 'readable' : 'busy'
     const copies = new IntactCopies(this.#replica, ask)
     const holders = await copies.survey(damage.offset)
-    if (holders.length === 0 && segment.size === standInBytes && segment === log.segments[0]) {
-      return await this.#loseOldest(task, copies)
-    }
+    if (holders.length === 0 && (copies.isDeleted || this.#isLostOldest)) return await this.#lose(task, copies)
     // Without any other copy, a closed segment is still worth one try, because the fault may lie in its index alone.
     if (holders.length === 0 && (this.#unfilled !== undefined || segment.base >= log.closedEnd)) return 'no-copy'
     const handsOver = await task.inActor((out, now) => {
@@ -104,25 +102,33 @@ export class SegmentRepair {
     }
   }
 
+  get #isLostOldest (): boolean {
+    return this.#segment.size === standInBytes && this.#segment === this.#replica.log.segments[0]
+  }
+
   /**
-   * Handles lost oldest files whose first batch no other replica has. The others may still have the later ones, or this
-   * log may have begun inside a batch. Only a copy of an intact log can bring those back.
+   * Handles a batch that the other replicas have deleted or lost. They may still have the segment's later batches, or
+   * this replica's state may lack the segment. Only a copy of an intact log can bring those back.
    */
-  async #loseOldest (task: ActorTask, copies: IntactCopies): Promise<RepairOutcome> {
-    const { log } = this.#replica
+  async #lose (task: ActorTask, copies: IntactCopies): Promise<RepairOutcome> {
+    const { log, state } = this.#replica
     const end = log.rebuilds.endOf(this.#segment)
-    const { isGone, intactMember } = await copies.lookFor(end - 1 as Offset)
-    if (isGone && log.logStartOffset >= end) {
+    const { isGone, intactMember } = await copies.lookFor(Math.min(end, log.logEndOffset) - 1 as Offset)
+    // A partition can do without a file that all have lost, but a state machine cannot.
+    const isDispensable = end <= Math.min(state.keptFrom, log.snapshotOffset) ||
+      (this.#isLostOldest && state.appliedEnd === undefined)
+    const deletes = isGone && isDispensable
+    if (deletes && this.#isLostOldest && log.logStartOffset >= end) {
       await log.damage.removeStandIn(this.#segment)
       await task.inActor(() => {
         throw new Reopening('no replica has the pending messages of its lost oldest segment')
       })
     }
     await task.inActor((out, now) => {
-      if (isGone) log.deleteBefore(Math.min(end, log.highWatermark) as Offset, out)
+      if (deletes) log.deleteBefore(Math.min(end, log.highWatermark) as Offset, out)
       else if (intactMember !== undefined && this.#replica.role === 'leader') this.#handOver(intactMember, out, now)
     })
-    return isGone ? 'deleted' : 'whole-log'
+    return deletes ? 'deleted' : 'whole-log'
   }
 
   /** @returns false if the log was busy */

@@ -12,8 +12,8 @@ const config = { segmentBytesMax: 700, retentionMs: -1 }
 const basesOf = ({ log }: Replying): number[] => log.segments.map(({ base }) => base)
 const allKinds = ['log', 'index', 'timeindex'] as const
 
-function open (t: Test, initial = [1, 2, 3]): TransactionCluster {
-  const cluster = new TransactionCluster({ config, initial, delays: true })
+function open (t: Test, initial = [1, 2, 3], isInternal = false): TransactionCluster {
+  const cluster = new TransactionCluster({ config, initial, isInternal, delays: true })
   t.teardown(async () => await cluster.close())
   return cluster
 }
@@ -137,6 +137,38 @@ t.test('all replicas have lost a file of delayed messages, and deliver the other
   t.same(nodes.map(({ log }) => log.damage.count), [0, 0, 0])
   t.equal(cluster.lateness.length, 9 - lost)
 })
+
+/** Returns a damaged follower, after the others have deleted the segment with that batch. */
+async function leftBehind (cluster: TransactionCluster, isReplayed: boolean): Promise<Replying> {
+  await cluster.fill(30, 1, 100)
+  await cluster.run(2000)
+  const node = cluster.followers[0]!
+  if (isReplayed) node.crash(false)
+  else await node.stop()
+  flip(node, 2)
+  const end = basesOf(node)[2] as Offset
+  for (const other of cluster.live) other.log.deleteBefore(end, { effect: effect => effect.run(other.tell.bind(other)) })
+  await cluster.until(() => cluster.live.every(other => basesOf(other)[0] === end), 'the deletion', 90_000)
+  node.start()
+  await cluster.until(() => node.isUp, 'the start')
+  suspect(node, 2)
+  return node
+}
+
+t.test('the others have deleted a damaged segment that the state does not need, so the replica does too', async t => {
+  const cluster = open(t)
+  const node = await leftBehind(cluster, false)
+  await cluster.until(() => node.log.firstOffset > 2, 'the deletion', 90_000)
+  t.same([outcomesOf(node), node.log.damage.count, node.reopenings], [['deleted'], 0, []])
+})
+
+for (const initial of [[1, 2, 3], [1, 2]]) {
+  t.test(`the others have deleted a damaged segment that the state needs, so one of ${initial.length} copies all`, async t => {
+    const cluster = open(t, initial, true)
+    await replaced(t, cluster, await leftBehind(cluster, true))
+    t.same([cluster.difference(), cluster.crashes], [undefined, []])
+  })
+}
 
 t.test('two followers must give up their logs, and do so one after the other', async t => {
   const [cluster, ...nodes] = await beyondRepair(t, 2)
