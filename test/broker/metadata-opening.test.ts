@@ -11,7 +11,7 @@ import { seededRandom } from '../../src/base/prng.ts'
 import { HardStateStore } from '../../src/storage/disk/hard-state-store.ts'
 import { type MetadataOpening, openMetadata, type OpenedMetadata } from '../../src/broker/reactor/metadata-opening.ts'
 import { type ControllerDependencies, openController } from '../../src/broker/reactor/control-actors.ts'
-import { featureRange } from '../../src/protocol/domain/versions.ts'
+import { featureRange, newLevel } from '../../src/protocol/domain/versions.ts'
 import { votersOnly } from '../../src/replication/raft/configuration.ts'
 import { ReactorLogs, type ReactorLogsOptions } from '../../src/broker/partitions/reactor-logs.ts'
 import { FaultyDisk } from '../storage/disk/faulty-disk.ts'
@@ -28,7 +28,7 @@ function logsOn (disk: FaultyDisk): ReactorLogs {
     clock,
     bootId: 'b',
     scans: { scan: undefined },
-    metrics: { observe: () => {} },
+    metrics: { add: () => {}, observe: () => {} },
     turn: () => 0,
     writeCacheBytes: 1 << 20,
     logger: quiet
@@ -126,6 +126,28 @@ t.test('without any the log says too little: it is damaged', async t => {
   t.equal(entries.appliedEnd, 0, 'it comes again from the others')
   t.same(entries.machine.held(), [[topicId(7), [12, 3]]], 'who may hold them no more removes them')
   t.ok((await disk.list('/d/topics')).includes(`${metadataTopicId}-0.damaged`))
+  await log.close()
+})
+
+for (const level of [newLevel - 1, newLevel]) {
+  t.test(`a log with a damaged batch is ${level === newLevel ? 'kept' : 'replaced'} at level ${level}`, async t => {
+    const { disk, logs, folder } = await written({ first: [{ kind: 'feature-finalized', level }] })
+    const path = [...disk.sizes.keys()].filter(path => path.startsWith(folder) && path.endsWith('.log')).sort().at(-2)!
+    disk.flip(path, 70)
+    await t.rejects(opened(logs), { name: 'Unstartable' }, 'a single broker cannot repair it')
+    const { entries, log } = await opened(logs, [{}])
+    const loss = await logs.markers(metadataTopicId, 0).read()
+    t.same([entries.isStopped, log.damage.count, loss], level === newLevel ? [true, 1, undefined] : [false, 0, 'surely'])
+    await log.close()
+  })
+}
+
+t.test('a log that its replica has discarded comes again from the others', async t => {
+  const { logs } = await written()
+  const markers = logs.markers(metadataTopicId, 0)
+  await new Promise(resolve => markers.condemn('discarded').run(resolve))
+  const { log } = await opened(logs, [{}])
+  t.same([log.logEndOffset, await markers.read(), await markers.readVerdict()], [0, 'surely', undefined])
   await log.close()
 })
 

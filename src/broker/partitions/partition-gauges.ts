@@ -46,6 +46,8 @@ export interface PartitionGaugesOptions extends RetentionReportOptions {
 
 export class PartitionGauges {
   readonly limits: LimitWatchdog
+  /** Set on the controller's thread. Its damage counts like that of a partition. */
+  metadataLog: Replica['log'] | undefined
   readonly #options: PartitionGaugesOptions
   readonly #open = new Map<Replica, { readonly topic: string, readonly counts: TopicCounts, readonly actor: Actor }>()
   readonly #shards = new Set<Shard>()
@@ -170,7 +172,7 @@ export class PartitionGauges {
     counters.set(metrics.jobResultsDropped, jobs?.droppedResults ?? 0)
     counters.set(metrics.jobResultsEvicted, jobs?.evictedResults ?? 0)
     counters.set(metrics.logBytes, sum.logBytes)
-    counters.set(metrics.unrepairedSegments, unrepaired)
+    counters.set(metrics.unrepairedSegments, unrepaired + (this.metadataLog?.damage.count ?? 0))
     counters.set(metrics.leaderlessReplicas, sum.leaderless)
     counters.set(metrics.pendingMessages, sum.messages)
     counters.set(metrics.halfMessagesInDoubt, sum.inDoubt)

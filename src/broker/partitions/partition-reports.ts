@@ -87,7 +87,10 @@ export class PartitionReports {
     return () => counters.add(metrics.quarantinedPartitions, -1)
   }
 
-  repairAttempted ({ topic, topicId, partition }: PartitionSpec, { outcome, ...place }: RepairReport): void {
+  repairAttempted (
+    { topic, topicId, partition }: Pick<PartitionSpec, 'topic' | 'topicId' | 'partition'>,
+    { outcome, ...place }: RepairReport
+  ): void {
     const { logger, metrics: counters } = this.#options
     const fields = { topic, partition, group: `${topicId}-${partition}`, ...place }
     if (outcome === 'repaired') {

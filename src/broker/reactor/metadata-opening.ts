@@ -1,8 +1,8 @@
 /**
  * Opens this broker's metadata log and replays it.
  *
- * A broker that began alone and now has peers replaces its damaged metadata log even if none of those peers can vote.
- * The old folder stays, with the suffix `.damaged`.
+ * Damaged batches are repaired as in a partition. If the log cannot open, a broker that has peers replaces it even if
+ * none of them can vote. The old folder stays, with the suffix `.damaged`.
  */
 import { Metadata } from '../../actors/controller/metadata/metadata.ts'
 import type { MetadataRecord } from '../../actors/controller/metadata/record.ts'
@@ -16,6 +16,7 @@ import type { TopicId } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { logConfig } from '../../actors/partition/partition-config.ts'
 import type { Membership } from '../../net/discovery/membership.ts'
+import { newLevel } from '../../protocol/domain/versions.ts'
 import type { Log, LogConfig } from '../../storage/log/log.ts'
 import type { LogDamage } from '../../storage/log/recovery/recovery.ts'
 import type { ReactorLogs } from '../partitions/reactor-logs.ts'
@@ -93,6 +94,15 @@ export async function openMetadata (opening: MetadataOpening): Promise<OpenedMet
   return opened
 }
 
+/**
+ * Whether the other brokers understand a request for batches of this log. The record of a level is logged only when
+ * all brokers support it, so it need not be committed.
+ */
+export function canRepair (entries: OpenedMetadata['entries']): boolean {
+  return entries.machine.state.featureLevel >= newLevel ||
+    entries.uncommitted().some(record => record.kind === 'feature-finalized' && record.level >= newLevel)
+}
+
 async function open (
   { config, membership, logs, replicas }: MetadataOpening
 ): Promise<OpenedMetadata | { readonly damage: LogDamage }> {
@@ -107,6 +117,10 @@ async function open (
     retentionBytes: -1,
     segmentBytesMax: Math.min(ofTopics.segmentBytesMax, segmentBytesMax)
   }
-  const opened = await logs.open(metadataTopicId, 0, metadataConfig, state)
-  return opened.state === 'damaged' ? opened : { log: opened.log, state, entries }
+  const opened = await logs.open(metadataTopicId, 0, metadataConfig, state, { hasOthers: membership.peers.length > 0 })
+  if (opened.state === 'damaged') return opened
+  const { log, log: { damage } } = opened
+  if (!entries.isStopped || canRepair(entries)) return { log, state, entries }
+  await log.abandon()
+  return { damage: damage.of(damage.segments[0]!)! }
 }

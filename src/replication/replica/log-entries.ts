@@ -59,6 +59,8 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
   /** The index of the first batch in `#uncommitted` that has not been applied. */
   #head = 0
   #appliedEnd = 0 as Offset
+  /** The end of the batches that were dropped because they follow a damaged one. Only a snapshot can pass them. */
+  #droppedEnd = 0
   /** The size in bytes of the most recently restored snapshot. */
   restoredBytes = 0
 
@@ -73,6 +75,10 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
   /** The offset just past the newest log entry, committed or not. Batches that Raft writes for itself are ignored. */
   get end (): Offset {
     return this.#uncommitted.at(-1)?.endOffset ?? this.#appliedEnd
+  }
+
+  get isStopped (): boolean {
+    return this.#droppedEnd > this.#appliedEnd
   }
 
   /** The number of batches that wait to be committed. */
@@ -90,7 +96,12 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     const endOffset = nextOffsetOf(batch, 0) as Offset
     // After the log was truncated, a batch that is already applied may arrive again. Do not apply it twice.
     if (endOffset <= this.#appliedEnd) return
+    if (this.isStopped) return this.stop(endOffset)
     this.add({ endOffset, entries: isControl(batch, 0) ? () => [] : entriesOf(batch), decided: [] })
+  }
+
+  stop (logEndOffset: Offset): void {
+    this.#droppedEnd = Math.max(this.#droppedEnd, logEndOffset)
   }
 
   add (batch: UncommittedBatch<Entry>): void {
@@ -159,6 +170,7 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     const isGone = ({ endOffset }: UncommittedBatch<Entry>): boolean => endOffset > end || endOffset <= this.#appliedEnd
     const keep = this.#uncommitted.findIndex((batch, index) => index >= this.#head && isGone(batch))
     if (keep >= 0) this.#uncommitted.splice(keep)
+    this.#droppedEnd = Math.min(this.#droppedEnd, end)
   }
 
   /** Removes and returns the callbacks that await a commit, so that a later leader's commit cannot trigger them. */

@@ -46,6 +46,10 @@ export interface DerivedState {
   readonly archivedEnd?: number | undefined
   /** Called if the state cannot be fully rebuilt, because some batches newer than its snapshot were deleted. */
   missed?(): void
+  /** See {@link LogReplay.stop}. */
+  stop?(logEndOffset: Offset): void
+  /** Whether the state cannot follow the log, because of {@link stop}. */
+  readonly isStopped?: boolean
   /** Adapts a snapshot from another member, by replacing the parts that describe only that member's broker. */
   adopt?(bytes: Uint8Array): Uint8Array
 }
@@ -93,7 +97,7 @@ export class ReplicaState {
       gap: () => this.#owner.missed?.(),
       openTransactions: end => this.#owner.openTransactions?.(end) ?? [],
       archivedEnd: () => this.#owner.archivedEnd,
-      needsContent: this.appliedEnd !== undefined,
+      stop: this.#owner.stop?.bind(this.#owner),
       batch: bytes => this.apply(bytes)
     }
   }
@@ -117,6 +121,11 @@ export class ReplicaState {
   /** How far the committed log has been applied to the state; see {@link DerivedState.appliedEnd}. */
   get appliedEnd (): Offset | undefined {
     return this.#owner.appliedEnd
+  }
+
+  /** Whether the state cannot follow the log until a damaged batch is repaired. */
+  get isStopped (): boolean {
+    return this.#owner.isStopped === true
   }
 
   /** Log files must be kept from this offset on; see {@link DerivedState.keptFrom}. */

@@ -65,7 +65,7 @@ export class Replica {
   readonly state: ReplicaState
   readonly inSyncSet: InSyncSet
   readonly linger: Linger
-  /** Its messages come from {@link PlacedReplica}, so the metadata log, which a snapshot soon replaces, has none. */
+  /** The actor must start it, and offer it every message. */
   readonly repair: ReplicaRepair
   /** See {@link RaftIo.mayLeave} and {@link RaftIo.avoidsLeadership}. */
   mayLeave = (): boolean => true
@@ -150,10 +150,10 @@ export class Replica {
 
   /**
    * Whether the high watermark (the end of the committed log) dates from the current Raft term. A value from an earlier
-   * term may be behind what clients have already read.
+   * term may be behind what clients have already read. So is a state that has stopped at damage.
    */
   get established (): boolean {
-    return this.#raft?.established ?? false
+    return this.#raft?.established === true && !this.state.isStopped
   }
 
   /**
@@ -685,7 +685,7 @@ export class Replica {
       maySeal: this.#options.maySeal,
       isClosing: () => this.#isLeaving,
       mayLeave: () => this.mayLeave(),
-      avoidsLeadership: () => this.avoidsLeadership(),
+      avoidsLeadership: () => this.state.isStopped || this.avoidsLeadership(),
       isLogLossMarked: () => this.#logLoss.isMarked,
       random: () => this.#options.random.next()
     }

@@ -103,6 +103,7 @@ export class FakeReplica implements MetadataReplica {
   /** Also those that {@link FakeLog.logStartOffset} has passed, which nobody may read any more. */
   readonly entries: LogEntry[] = []
   readonly node: BrokerNode
+  readonly repair = { start: (): void => {}, receive: (): boolean => false }
   role: Replica['role'] = 'follower'
   term = 0 as Term
   leader = 0 as MemberId

@@ -7,6 +7,7 @@ import type { LeaderElected } from '../../../src/replication/replica/placement-m
 import { type StateMachine, StateMachineHost } from '../../../src/replication/replica/state-machine.ts'
 import type { Message, Outbox, Request } from '../../../src/runtime/actor.ts'
 import { clientId, Cluster, controllerId, type Node, type Dependencies } from './kit.ts'
+import { fields, flip } from './repair/kit.ts'
 
 const id = { topicId: '000102030405060708090a0b0c0d0e0f' as TopicId, partition: 0 as PartitionIndex }
 
@@ -263,4 +264,59 @@ t.test('the leader on a stopping broker reports the end of its drain, and never 
   t.equal(reports(), 0)
   await acknowledge()
   t.same([reports(), state()], [1, 'leader, draining'])
+})
+
+const alphabet = [...'abcdefghij']
+
+/** Writes each word in a batch of its own, so that the first ten lie at their own index. */
+async function sayEach (cluster: Cluster<State>, words: readonly string[]): Promise<void> {
+  for (const word of words) {
+    say(await cluster.elected(), word)
+    await cluster.run(20)
+  }
+  await cluster.run(2000)
+}
+
+async function healed (t: Test, cluster: Cluster<State>, words: readonly string[]): Promise<void> {
+  const nodes = [...cluster.nodes.values()]
+  let hasLostVote = false
+  await cluster.until(() => {
+    hasLostVote ||= cluster.live.some(({ replica }) => replica.hasLogLoss)
+    for (const { state: { machine }, replica } of cluster.live) {
+      if (machine.words.some((word, index) => word !== words[index])) throw new Error('a state has passed the damage')
+      if (replica.established && machine.words.length < alphabet.length) throw new Error('a stale state is current')
+    }
+    return nodes.every(({ isUp, state, log }) => isUp && state.end === state.appliedEnd && !state.isStopped && log.damage.count === 0)
+  }, 'the repairs')
+  await cluster.elected()
+  await sayEach(cluster, ['last'])
+  t.same(nodes.map(({ state }) => state.machine.words), nodes.map(() => [...words, 'last']))
+  t.same([hasLostVote, cluster.difference(), cluster.crashes], [false, undefined, []])
+}
+
+for (const [name, offsets] of Object.entries({ 'the same batch of two': [4, 4], 'a batch of each': [0, 5, 9] })) {
+  for (const field of ['offset', 'length', 'records'] as const) {
+    t.test(`a bit flips in the ${field} of ${name} replicas, which keep their votes and heal`, async t => {
+      const { cluster } = await setUp()
+      await sayEach(cluster, alphabet)
+      const nodes = cluster.live
+      for (const node of nodes) await node.stop()
+      offsets.forEach((offset, index) => flip(nodes[index]!, offset, fields[field]))
+      for (const node of nodes) node.start()
+      await healed(t, cluster, alphabet)
+    })
+  }
+}
+
+t.test('the only intact replica lacks the newest entries, so a damaged one must lead first', async t => {
+  const { cluster, leader, next: intact } = await setUp()
+  await sayEach(cluster, alphabet)
+  await intact.stop()
+  await sayEach(cluster, ['later'])
+  for (const node of [...cluster.followers, leader]) {
+    await node.stop()
+    flip(node, 4)
+  }
+  for (const node of cluster.nodes.values()) node.start()
+  await healed(t, cluster, [...alphabet, 'later'])
 })

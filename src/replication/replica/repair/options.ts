@@ -49,7 +49,10 @@ export interface RepairReport {
 
 export interface RepairOptions {
   readonly repairs: ThreadRepairs
-  /** Whether this thread has its metadata. A broker opens its replicas before that, and their repairs wait for it. */
+  /**
+   * Whether this thread has its metadata. A broker opens its replicas before that, and their repairs wait for it. For
+   * the metadata log itself, it tells whether the feature level allows a repair.
+   */
   readonly hasMetadata: () => boolean
   /** Called when an attempt for a segment ends differently from the one before. */
   readonly onRepair: (report: RepairReport) => void

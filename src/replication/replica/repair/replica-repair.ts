@@ -195,7 +195,8 @@ export class ReplicaRepair {
   /** Restarts the actor if its state was built from batches that are intact by now. */
   #checkReplay (): void {
     const { damage: { count, replayedAt = -1 }, snapshotOffset } = this.#replica.log
-    if (count > 0 || replayedAt < snapshotOffset || !this.#hasRepaired) return
+    const isOutdated = this.#replica.state.isStopped || (replayedAt >= snapshotOffset && this.#hasRepaired)
+    if (count > 0 || !isOutdated) return
     throw new Reopening(`offset ${replayedAt} was damaged when it last opened`)
   }
 

@@ -151,7 +151,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   if (first !== undefined) replay!.snapshot(first, logEndOffset)
   else if (replay !== undefined) {
     const { missedFrom: offset, damage } = await replayLog(disk, directory, recovered, snapshots, replay)
-    if (damage !== undefined && replay.needsContent === true) return { damage }
+    if (damage !== undefined && replay.stop !== undefined && options.hasOthers !== true) return { damage }
     replayDamage = damage
     if (offset !== undefined && config.archive?.isEnabled === true) {
       const reason = 'the snapshot that lists the archived segments is missing or damaged'

@@ -42,10 +42,10 @@ export interface LogReplay {
   /** Returns where the archived messages end, if there are any. It is called after the replay. */
   readonly archivedEnd?: () => number | undefined
   /**
-   * Whether a damaged batch keeps the log from opening, because the state consists of the batches' content. Otherwise
-   * the state is built as well as possible, and again once the batch is repaired.
+   * Set if the state consists of the batches' content, and so must not go beyond a damaged one. It is called at that
+   * batch. Any other state is built as well as possible. Both are built again once the batch is repaired.
    */
-  readonly needsContent?: boolean
+  readonly stop?: ((logEndOffset: Offset) => void) | undefined
   /** Receives each batch after the snapshot, in order. */
   batch(bytes: Uint8Array, position: number): void
 }
@@ -74,20 +74,23 @@ export async function replayLog (
   let next = from
   let damagedAt: Offset | undefined
   const visit: LogReplay['batch'] = (batch, position) => {
-    const isNext = next === from ? baseOffsetOf(batch, 0) <= next : baseOffsetOf(batch, 0) === next
+    const base = baseOffsetOf(batch, 0)
+    const isNext = base === next || (next === from && base < from && nextOffsetOf(batch, 0) > from)
     const isIntact = validateStoredBatch(batch, 0, batch.length) === BatchFault.none
     if (!isNext || !isIntact) damagedAt ??= next
     next = nextOffsetOf(batch, 0) as Offset
     if (damagedAt === undefined) return replay.batch(batch, position)
+    replay.stop?.(logEndOffset)
     try {
       // The damage most likely lies in the messages, and the state needs only the header.
-      if (replay.needsContent !== true) replay.batch(batch, position)
+      if (isIntact || replay.stop === undefined) replay.batch(batch, position)
     } catch {
       // The state lacks this batch until the repair.
     }
   }
   if (from < logEndOffset) await walkLog(disk, directory, segments, from, visit)
   const offset = damagedAt ?? (next < logEndOffset ? next : undefined)
+  if (offset !== undefined) replay.stop?.(logEndOffset)
   const segmentBase = segments.findLast(({ base }) => base <= (offset ?? -1))?.base
   return {
     missedFrom: from > coveredEnd ? coveredEnd : undefined,

@@ -3,7 +3,9 @@ import type { Offset } from '../../../../src/base/ids.ts'
 import { batchBytesOf, nextOffsetOf } from '../../../../src/protocol/record/record-batch.ts'
 import { segmentPath } from '../../../../src/storage/log/segments/segment.ts'
 import type { PartitionCluster, Replying } from '../../../actors/partition/replicated-kit.ts'
-import { directory } from '../kit.ts'
+import { directory, type Node } from '../kit.ts'
+
+type Files = Pick<Node, 'log' | 'disk'>
 
 /** Positions within a batch. The checksum covers only the last three. */
 export const fields = {
@@ -18,7 +20,7 @@ export const fields = {
 }
 
 /** Returns where the batch with this offset is. The batches before it must have their lengths. */
-export function placeOf ({ log, disk }: Replying, offset: number): { path: string, position: number, bytes: number } {
+export function placeOf ({ log, disk }: Files, offset: number): { path: string, position: number, bytes: number } {
   const path = segmentPath(directory, log.segments.findLast(({ base }) => base <= offset)!.base, 'log')
   const bytes = disk.peek(path)
   let position = 0
@@ -27,7 +29,7 @@ export function placeOf ({ log, disk }: Replying, offset: number): { path: strin
 }
 
 /** Flips a bit of a batch, and returns the function that flips it back. */
-export function flip (node: Replying, offset: number, field = fields.records): () => void {
+export function flip (node: Files, offset: number, field = fields.records): () => void {
   const { path, position } = placeOf(node, offset)
   node.disk.flip(path, position + field)
   return () => node.disk.flip(path, position + field)
