@@ -250,7 +250,8 @@ export class Replica {
    * Of two voters, the leader has all that is committed, but commits wait for the copy. Only internal logs accept that.
    */
   canSpare (member: MemberId, round: number): boolean {
-    const isPair = this.#options.isInternal === true && this.configuration.voters.length === 2
+    const isPair = this.#options.isInternal === true && this.configuration.voters.length === 2 &&
+      !isJoint(this.configuration)
     return hasQuorum(this.configuration, voter => {
       const follower = this.#raft!.leading!.progress.get(voter)
       if (follower === undefined) return voter === this.self

@@ -397,6 +397,7 @@ export class LogFiles {
    */
   cutTo (end: LogPoint): void {
     assert(end.segmentBase === this.writing.base, 'only the newest file is cut')
+    assert(end.offset >= this.#startSaved, 'a log never ends before its saved start')
     this.#cuts++
     while (this.segments.at(-1) !== this.writing) this.segments.pop()
     this.writing.truncate(end.offset, end.segmentSize)
@@ -431,6 +432,7 @@ export class LogFiles {
     const segment = this.writing
     const file = segment.file!
     const path = segmentPath(this.directory, segment.base, 'log')
+    assert(segment.size === this.written.segmentSize, 'the copy has exactly the written batches')
     await this.#syncs.mark()
     await this.closed.settled
     await this.#syncs.settled()
@@ -581,6 +583,7 @@ export class LogFiles {
 
   /** @param end  the offset at which the last of the segments ends */
   async remove (segments: readonly Segment[], end: Offset): Promise<void> {
+    assert(end <= this.#startSaved, 'only segments below the saved start are removed')
     await this.closed.settled
     await removeSegments(this.#disk, this.directory, segments)
     // Forget the segments' Raft terms only once the files are gone. A file that survives a crash may become part of the

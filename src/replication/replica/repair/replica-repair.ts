@@ -286,7 +286,9 @@ export class ReplicaRepair {
     const reply = await this.#ask(task, leader, { kind: 'ask-to-replace', member, term } as Message)
     if (reply?.kind !== 'replacement-decided' || !(reply as ReplacementDecided).isAllowed) return
     await task.inActor(out => {
-      if (this.#replica.term === term) this.#replica.discardLog('a damaged segment cannot be repaired', out)
+      if (this.#replica.term !== term) return
+      assert(this.#replica.role !== 'leader', 'only a follower gives up its log')
+      this.#replica.discardLog('a damaged segment cannot be repaired', out)
     })
   }
 }

@@ -9,6 +9,7 @@
  * recovery scans it. If that segment ends exactly where a later one begins, recovery deletes the segments in between.
  */
 import { join } from 'node:path'
+import { assert } from '../../../base/assert.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { syncFile } from '../../disk/checked-file.ts'
 import { briefly, type Disk, ignoreDiskFull, withFile } from '../../disk/disk.ts'
@@ -48,6 +49,9 @@ export async function swapSegments (
   output: Output
 ): Promise<void> {
   const { base, firstMs } = inputs[0]!
+  const first = segments.indexOf(inputs[0]!)
+  assert(inputs.every((input, index) => input === segments[first + index]), 'a copy replaces adjacent segments')
+  assert(first + inputs.length < segments.length && output.endPosition > 0, 'a copy is closed, and has batches')
   const segment = new Segment(base, firstMs)
   segment.addScanned(output)
   segment.writtenMs = output.modifiedMs

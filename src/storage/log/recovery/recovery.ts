@@ -17,6 +17,7 @@
  * checkpoint, terms must be those of `leader-epochs`. Above it they must ascend, up to the replica's saved term.
  */
 import { basename, join } from 'node:path'
+import { assert } from '../../../base/assert.ts'
 import type { Offset, Term } from '../../../base/ids.ts'
 import {
   baseOffsetOf,
@@ -185,6 +186,7 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
       continue
     }
     // The log ends in this segment. In flush modes `os` and `interval`, a power loss can tear any unsynced segment.
+    assert(logEndOffset >= (trusted?.segmentBase === base ? trusted.offset : 0), 'recovery cuts nothing that it trusts')
     const later = bases.slice(index + 1)
     const tailBytes = stat.size - segment.size
     const end = { offset: logEndOffset, segmentBase: base, segmentSize: segment.size }

@@ -6,6 +6,7 @@
  * the background check came by again, up to a day later.
  */
 import { join } from 'node:path'
+import { assert } from '../../../base/assert.ts'
 import { decode, encode } from '../../../base/encoding/msgpack.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { readChecked, writeChecked } from '../../disk/checked-file.ts'
@@ -14,6 +15,7 @@ import type { LogFiles } from '../log-files.ts'
 import type { LogDamage } from '../recovery/recovery.ts'
 import { readOffsetIndex, removeSegments } from '../segments/segment-files.ts'
 import { type Segment, segmentPath } from '../segments/segment.ts'
+import { standInBytes } from './lost-segments.ts'
 import { openOrNothing, readSound, stepBytes } from './sound-batches.ts'
 
 const [fileName, formatVersion] = ['damage', 1]
@@ -124,6 +126,7 @@ export class DamagedSegments {
 
   /** Removes the file that stands in for a lost one below the log start. The log must then be opened again. */
   async removeStandIn (segment: Segment): Promise<void> {
+    assert(segment.size === standInBytes && segment.base < this.#files.startOffset, 'no batch is removed with it')
     await removeSegments(this.#options.disk, this.#options.directory, [segment])
   }
 

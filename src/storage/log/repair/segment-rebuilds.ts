@@ -72,6 +72,7 @@ export class SegmentRebuilds {
         const { bytes, end: next } = own !== undefined && own.end > offset && own.end <= end
           ? own
           : await fill({ offset, end, readRemains: this.#readRemains.bind(this, segment, position) })
+        assert(next > offset && next <= end, 'a copy has exactly the offsets of its segment')
         for (let at = 0; at < bytes.length;) copy.keep(bytes.subarray(at, at += batchBytesOf(bytes, at)))
         await copy.drain()
         position += bytes.length
