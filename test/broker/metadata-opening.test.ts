@@ -122,8 +122,9 @@ t.test('without any the log says too little: it is damaged', async t => {
   })
   const partitions = [3, 12].map(partition => logs.directory(topicId(7), partition))
   for (const directory of partitions) await disk.makeFolder(directory)
-  const { entries, log } = await opened(logs, [{}])
+  const { entries, log, lostEnd } = await opened(logs, [{}])
   t.equal(entries.appliedEnd, 0, 'it comes again from the others')
+  t.same(lostEnd, { lastTerm: 1, endOffset: 30 }, 'and may vote for one that has as much')
   t.same(entries.machine.held(), [[topicId(7), [12, 3]]], 'who may hold them no more removes them')
   t.ok((await disk.list('/d/topics')).includes(`${metadataTopicId}-0.damaged`))
   await log.close()
@@ -137,7 +138,10 @@ for (const level of [newLevel - 1, newLevel]) {
     await t.rejects(opened(logs), { name: 'Unstartable' }, 'a single broker cannot repair it')
     const { entries, log } = await opened(logs, [{}])
     const loss = await logs.markers(metadataTopicId, 0).read()
-    t.same([entries.isStopped, log.damage.count, loss], level === newLevel ? [true, 1, undefined] : [false, 0, 'surely'])
+    t.same(
+      [entries.isStopped, log.damage.count, loss],
+      level === newLevel ? [true, 1, undefined] : [false, 0, 'surely']
+    )
     await log.close()
   })
 }

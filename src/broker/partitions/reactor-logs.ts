@@ -17,6 +17,7 @@ import { type Disk, ignoreMissing, isDiskFull } from '../../storage/disk/disk.ts
 import { type HardState, readVotedGroups } from '../../storage/disk/hard-state-store.ts'
 import type { ThreadJournals } from '../../storage/log/journal/thread-journals.ts'
 import { Log, type LogConfig, spaceBytesMin } from '../../storage/log/log.ts'
+import { type DamagedEnd, endOfDamaged } from '../../storage/log/recovery/damaged-end.ts'
 import { restartName } from '../../storage/log/recovery/log-restart.ts'
 import { LogLossMarkers } from '../../replication/replica/log-loss-markers.ts'
 import { type ReplicaState, visibleStartIn } from '../../replication/replica/replica-state.ts'
@@ -263,6 +264,14 @@ export class ReactorLogs {
     }
     await disk.rename(this.#checkedDirectory(topicId, partition), markers.damagedDirectory).catch(ignoreMissing)
     await disk.syncFolder(this.topicsDirectory)
+  }
+
+  /** Gives up a log that cannot be opened. Returns where it ended, if that is known and it had lost nothing before. */
+  async giveUpDamaged (topicId: string, partition: number): Promise<DamagedEnd | undefined> {
+    const wasWhole = await this.markers(topicId, partition).read() === undefined
+    const end = wasWhole ? await endOfDamaged(this.#options.disk, this.directory(topicId, partition)) : undefined
+    await this.giveUp(topicId, partition)
+    return end
   }
 
   /** Removes the files of a topic's partitions, which must not be open. */

@@ -18,6 +18,7 @@ import { logConfig } from '../../actors/partition/partition-config.ts'
 import type { Membership } from '../../net/discovery/membership.ts'
 import { newLevel } from '../../protocol/domain/versions.ts'
 import type { Log, LogConfig } from '../../storage/log/log.ts'
+import type { DamagedEnd } from '../../storage/log/recovery/damaged-end.ts'
 import type { LogDamage } from '../../storage/log/recovery/recovery.ts'
 import type { ReactorLogs } from '../partitions/reactor-logs.ts'
 import type { ReplicaFactory } from '../partitions/replica-factory.ts'
@@ -31,6 +32,8 @@ export interface OpenedMetadata {
   readonly log: Log
   readonly state: ReplicaState
   readonly entries: LogEntries<MetadataRecord, Metadata>
+  /** Where the damaged log ended that this one replaces. */
+  readonly lostEnd?: DamagedEnd | undefined
 }
 
 export interface MetadataOpening {
@@ -73,10 +76,11 @@ export async function openMetadata (opening: MetadataOpening): Promise<OpenedMet
   }
   let opened = await open(opening)
   let isNew = isGone
+  let lostEnd: DamagedEnd | undefined
   if ('damage' in opened && hasOthers) {
     isNew = true
     logger.error({ ...opened.damage }, 'metadata log is damaged; fetching it again from the other brokers')
-    await logs.giveUp(metadataTopicId, 0)
+    lostEnd = await logs.giveUpDamaged(metadataTopicId, 0)
     opened = await open(opening)
   }
   if (isNew) {
@@ -91,7 +95,7 @@ export async function openMetadata (opening: MetadataOpening): Promise<OpenedMet
   const { entries } = opened
   assertLevel(entries.machine.state.featureLevel, registration)
   for (const record of entries.uncommitted()) assertFit(record, registration)
-  return opened
+  return { ...opened, lostEnd }
 }
 
 /**

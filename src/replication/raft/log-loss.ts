@@ -17,7 +17,8 @@
  *
  * That state normally ends when the voter has caught up with a leader. But all voters can lose power together, and then
  * no leader could ever be elected. So `maybe` also times out, by the rules below, which give up certainty to regain
- * availability. `surely` never times out; {@link Raft.otherOfTwo} describes the only case in which such a voter votes.
+ * availability. `surely` never times out. Such a voter votes only for {@link Raft.otherOfTwo}, or for a candidate whose
+ * log reaches {@link RaftOptions.lostEnd}.
  *
  * Time is counted in windows of two election timeouts. The first row that matches a window applies:
  *

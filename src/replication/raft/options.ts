@@ -3,6 +3,7 @@ import type { MemberId, Offset, Term } from '../../base/ids.ts'
 import type { Configurations } from './configurations.ts'
 import type { InSyncSet } from './in-sync.ts'
 import type { RaftLog, RaftIo } from './io.ts'
+import type { LogEnd } from './log-end.ts'
 
 export interface RaftTiming {
   readonly heartbeatTicks: number
@@ -41,6 +42,8 @@ export interface RaftOptions {
   readonly inSync?: InSyncSet
   /** Whether the log has lost (`surely`) or may have lost (`maybe`) acknowledged entries; see {@link LogLossGuard}. */
   readonly logLoss?: 'maybe' | 'surely' | undefined
+  /** Where the log ended that was `surely` lost, if that is known. The member has acknowledged nothing beyond it. */
+  readonly lostEnd?: LogEnd | undefined
   /** The members that the controller has assigned to the group; see {@link Raft.intendedMembers}. Empty by default. */
   readonly intendedMembers?: readonly MemberId[]
 }

@@ -30,7 +30,7 @@ import { HardState } from './hard-state.ts'
 import { InSyncSet } from './in-sync.ts'
 import { backstopTicks } from './heartbeat-timer.ts'
 import { Leader } from './leader.ts'
-import { isLonger } from './log-end.ts'
+import { isLonger, type LogEnd } from './log-end.ts'
 import type { Member, Role } from './member.ts'
 import type { Heartbeat, PreVote, PreVoted, RaftMessage, Vote, Voted } from './messages.ts'
 import type { RaftHandover, RaftLimits, RaftOptions, RaftTiming } from './options.ts'
@@ -97,6 +97,7 @@ export class Raft implements Member {
   /** The number of consecutive election timeouts in which this member could not campaign and heard no leader. */
   #leaderlessTimeouts = 0
   readonly #logLoss: LogLossGuard
+  readonly #lostEnd: LogEnd | undefined
 
   constructor (options: RaftOptions) {
     assert(options.term >= options.log.lastTerm, 'the term is at least the last term of the log')
@@ -112,6 +113,7 @@ export class Raft implements Member {
     this.highWatermark = options.highWatermark
     this.configurations.commit(options.highWatermark)
     this.#logLoss = new LogLossGuard(options.logLoss, options.self, options.timing.electionTicks)
+    this.#lostEnd = options.lostEnd
     this.#down = new Set(options.io.links?.down)
     if (options.io.links !== undefined && options.term === 0) {
       this.#founder = this.configurations.current.voters[0] ?? noMember
@@ -465,6 +467,8 @@ export class Raft implements Member {
    */
   #mayVoteFor (candidate: PreVote | Vote): boolean {
     if (this.#logLoss.isSure && candidate.from === this.otherOfTwo) return true
+    // The lost log would have cast the same vote.
+    if (this.#logLoss.isSure && this.#lostEnd !== undefined && !isLonger(this.#lostEnd, candidate)) return true
     return (!this.hasLogLoss || this.#logLoss.prefers(candidate)) &&
       this.configurations.entries.some(({ configuration }) => membersOf(configuration).includes(this.self))
   }

@@ -1,5 +1,5 @@
 /** Tells the controller who leads a partition and which replicas are in sync, once per term and after every change. */
-import type { ActorId, MemberId, PartitionIndex, TopicId } from '../../base/ids.ts'
+import type { ActorId, PartitionIndex, TopicId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Replica } from './replica.ts'
 import type { LeaderElected, LeaderResigned } from './placement-messages.ts'

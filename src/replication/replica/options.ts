@@ -3,6 +3,7 @@ import type { LinkCredit } from './catch-up/link-credit.ts'
 import type { ActorId, RaftGroupKey, MemberId } from '../../base/ids.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import type { Log } from '../../storage/log/log.ts'
+import type { DamagedEnd } from '../../storage/log/recovery/damaged-end.ts'
 import type { RaftHandover, RaftLimits, RaftTiming } from '../raft/options.ts'
 import type { ThreadLinger } from './pacing/thread-linger.ts'
 import type { ReplicaLinks } from './pacing/thread-links.ts'
@@ -54,6 +55,8 @@ export interface ReplicaOptions {
   readonly repair: RepairOptions
   /** Whether the log has lost, or may have lost, acknowledged entries; see {@link RaftOptions.logLoss}. */
   readonly logLoss?: 'maybe' | 'surely' | undefined
+  /** Where the damaged log ended that this start has given up; see {@link RaftOptions.lostEnd}. */
+  readonly lostEnd?: DamagedEnd | undefined
   /**
    * The members that the controller has assigned to the group. A replica that may have lost part of its log waits to
    * hear from these members before it votes again, even if its own log does not list them.

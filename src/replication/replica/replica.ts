@@ -531,7 +531,7 @@ export class Replica {
 
   #begin ({ term, vote }: Pick<VoteRead, 'term' | 'vote'>, isUnsure: boolean): void {
     const { log, state } = this
-    const { handover } = this.#options
+    const { handover, lostEnd } = this.#options
     const known = Math.max(term, log.lastTerm) as Term
     this.#durableEnd = log.durableEndOffset
     const alone = this.electsItself
@@ -550,6 +550,7 @@ export class Replica {
       limits: this.#options.limits,
       inSync: this.inSyncSet,
       logLoss: alone ? undefined : logLoss,
+      lostEnd: isUnsure ? undefined : lostEnd && { ...lostEnd, lastTerm: lostEnd.lastTerm ?? known },
       ...this.#options.intendedMembers === undefined ? {} : { intendedMembers: this.#options.intendedMembers }
     })
     raft.otherOfTwo = this.#otherOfTwo

@@ -11,6 +11,7 @@ import type { RaftMessage } from '../../../src/replication/raft/messages.ts'
 import type { LogSnapshot, RaftLinks, RaftIo } from '../../../src/replication/raft/io.ts'
 import { Raft } from '../../../src/replication/raft/raft.ts'
 import type { RaftLimits, RaftTiming } from '../../../src/replication/raft/options.ts'
+import type { LogEnd } from '../../../src/replication/raft/log-end.ts'
 import { type Batch, type BatchKind, batchOf, makeBatch, MemoryLog } from './memory-log.ts'
 
 /** The classes under test: planted bugs come with others. */
@@ -89,7 +90,7 @@ export class Member implements RaftIo {
     this.raft = this.start(this.log.startOffset)
   }
 
-  start (highWatermark: Offset, logLoss?: 'maybe' | 'surely'): Raft {
+  start (highWatermark: Offset, logLoss?: 'maybe' | 'surely', lostEnd?: LogEnd): Raft {
     const { timing, limits, machine } = this.options
     const entries = [
       this.base,
@@ -110,7 +111,8 @@ export class Member implements RaftIo {
       highWatermark: single ? this.log.durableEnd : highWatermark,
       timing,
       limits,
-      logLoss
+      logLoss,
+      lostEnd
     })
   }
 
@@ -309,7 +311,12 @@ export class Member implements RaftIo {
    * @param lost  with `logLoss`: what the disk had not really kept, from there on
    */
   restart (
-    options: { readonly logLoss?: 'maybe' | 'surely', readonly lost?: Offset, readonly highWatermark?: Offset } = {}
+    options: {
+      readonly logLoss?: 'maybe' | 'surely'
+      readonly lost?: Offset
+      readonly lostEnd?: LogEnd
+      readonly highWatermark?: Offset
+    } = {}
   ): void {
     const { log } = this
     this.crashed = false
@@ -319,7 +326,7 @@ export class Member implements RaftIo {
     log.cutTo(Math.min(log.durableEnd, options.lost ?? log.durableEnd) as Offset)
     log.writable = true
     log.full = false
-    this.raft = this.start(options.highWatermark ?? log.startOffset, options.logLoss)
+    this.raft = this.start(options.highWatermark ?? log.startOffset, options.logLoss, options.lostEnd)
   }
 
   /**

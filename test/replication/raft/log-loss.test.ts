@@ -105,3 +105,20 @@ t.test('a voter with log loss also asks the members of the target that do not kn
   for (const member of [1, 2, 3]) group.at(member).raft.intendedMembers = ids(2, 3)
   t.ok(ticksToLeader(group, 300) < 300)
 })
+
+for (const lags of [false, true]) {
+  t.test(`two voters know where their lost logs ended, and elect ${lags ? 'no third that lags' : 'the third'}`, async t => {
+    const group = new Group([1, 2, 3])
+    group.elect(1).propose('a')
+    group.settle()
+    group.at(1).propose('acknowledged')
+    group.settle(({ to }) => !lags || to !== 3)
+    group.bag = []
+    for (const member of [group.at(1), group.at(2)]) {
+      const { lastTerm, endOffset } = member.log
+      member.restart({ logLoss: 'surely', lost: 0 as Offset, lostEnd: { lastTerm, endOffset } })
+    }
+    ticksToLeader(group, 300)
+    t.same(group.leader && textsOf(group.leader).includes('acknowledged'), lags ? undefined : true)
+  })
+}

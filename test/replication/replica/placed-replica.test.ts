@@ -286,7 +286,9 @@ async function healed (t: Test, cluster: Cluster<State>, words: readonly string[
       if (machine.words.some((word, index) => word !== words[index])) throw new Error('a state has passed the damage')
       if (replica.established && machine.words.length < alphabet.length) throw new Error('a stale state is current')
     }
-    return nodes.every(({ isUp, state, log }) => isUp && state.end === state.appliedEnd && !state.isStopped && log.damage.count === 0)
+    return nodes.every(({ isUp, state, log }) =>
+      isUp && state.end === state.appliedEnd && !state.isStopped && log.damage.count === 0
+    )
   }, 'the repairs')
   await cluster.elected()
   await sayEach(cluster, ['last'])

@@ -75,8 +75,15 @@ export class ReplicaRepair {
     this.#options = options
     this.#consent = new ReplacementConsent(replica)
     const { peers, group } = options
-    this.damagedMembers = new DamagedMembers(replica, (to, out) =>
-      out.ask<AskPartition>(peers, { kind: 'ask-partition', to, group, body: statusRequest, waitMs: replyMs }, 2 * replyMs))
+    this.damagedMembers = new DamagedMembers(
+      replica,
+      (to, out) =>
+        out.ask<AskPartition>(
+          peers,
+          { kind: 'ask-partition', to, group, body: statusRequest, waitMs: replyMs },
+          2 * replyMs
+        )
+    )
   }
 
   get isWorking (): boolean {

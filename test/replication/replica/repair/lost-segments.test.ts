@@ -147,7 +147,9 @@ async function leftBehind (cluster: TransactionCluster, isReplayed: boolean): Pr
   else await node.stop()
   flip(node, 2)
   const end = basesOf(node)[2] as Offset
-  for (const other of cluster.live) other.log.deleteBefore(end, { effect: effect => effect.run(other.tell.bind(other)) })
+  for (const other of cluster.live) {
+    other.log.deleteBefore(end, { effect: effect => effect.run(other.tell.bind(other)) })
+  }
   await cluster.until(() => cluster.live.every(other => basesOf(other)[0] === end), 'the deletion', 90_000)
   node.start()
   await cluster.until(() => node.isUp, 'the start')

@@ -40,7 +40,7 @@ async function repaired (t: Test, cluster: PartitionCluster, ...nodes: Replying[
 const namesOf = ({ disk }: Replying): string[] => [...disk.sizes.keys()].map(path => path.split('/').at(-1)!)
 
 const reportedInSync = ({ told }: Replying): number[] =>
-  (told.findLast(({ kind }) => kind === 'leader-elected') as LeaderElected).inSync.toSorted()
+  (told.findLast(({ kind }) => kind === 'leader-elected') as LeaderElected).inSync!.toSorted()
 
 t.test('one bit changes, in each field of a batch in turn', async t => {
   const cluster = await filled(t)
