@@ -3,13 +3,14 @@ import {
   type Acl,
   type AclFilter,
   clusterResource,
+  isTubeResource,
   Operation,
   PatternType,
   Permission,
   ResourceType,
   wildcard
 } from '../protocol/domain/acl.ts'
-import { aclKey, nameLengthMax } from './tables.ts'
+import { aclKey, nameLengthMax, type SecurityTables } from './tables.ts'
 
 /** Returns why this ACL cannot be stored, or undefined if it can. */
 export function aclProblem (acl: Acl): string | undefined {
@@ -42,23 +43,26 @@ export function isOneAcl (filter: AclFilter): filter is Acl {
     permissionType !== Permission.Any
 }
 
-/** Returns the ACLs that the filter matches. `acls` must be keyed by {@link aclKey}. */
-export function aclsMatching (filter: AclFilter, acls: ReadonlyMap<string, Acl>): Acl[] {
-  if (!isOneAcl(filter)) return acls.values().filter(acl => matches(filter, acl)).toArray()
+/** Returns the ACLs that the filter matches. */
+export function aclsMatching (
+  filter: AclFilter,
+  { acls, separatesTubes }: Pick<SecurityTables, 'acls' | 'separatesTubes'>
+): Acl[] {
+  if (!isOneAcl(filter)) return acls.values().filter(acl => matches(filter, acl, separatesTubes)).toArray()
   const acl = acls.get(aclKey(filter))
   return acl === undefined ? [] : [acl]
 }
 
-function matches (filter: AclFilter, acl: Acl): boolean {
+function matches (filter: AclFilter, acl: Acl, separatesTubes: boolean): boolean {
   return (filter.principal === null || filter.principal === acl.principal) &&
     (filter.host === null || filter.host === acl.host) &&
     (filter.operation === Operation.Any || filter.operation === acl.operation) &&
     (filter.permissionType === Permission.Any || filter.permissionType === acl.permissionType) &&
     (filter.resourceType === ResourceType.Any || filter.resourceType === acl.resourceType) &&
-    matchesPattern(filter, acl)
+    matchesPattern(filter, acl, separatesTubes)
 }
 
-function matchesPattern ({ patternType, resourceName: name }: AclFilter, acl: Acl): boolean {
+function matchesPattern ({ patternType, resourceName: name }: AclFilter, acl: Acl, separatesTubes: boolean): boolean {
   if (patternType !== PatternType.Match) {
     return (patternType === PatternType.Any || patternType === acl.patternType) &&
       (name === null || name === acl.resourceName)
@@ -66,7 +70,8 @@ function matchesPattern ({ patternType, resourceName: name }: AclFilter, acl: Ac
   if (name === null) return true
   return acl.patternType === PatternType.Prefixed
     ? name.startsWith(acl.resourceName)
-    : acl.resourceName === name || acl.resourceName === wildcard
+    : acl.resourceName === name ||
+      (acl.resourceName === wildcard && !(separatesTubes && isTubeResource(acl.resourceType, name)))
 }
 
 const isIn = (table: Readonly<Record<string, number>>, code: number): boolean => Object.values(table).includes(code)

@@ -2,7 +2,16 @@
  * Decides what the ACLs allow, as Kafka's StandardAuthorizer does: an operation needs an ACL that allows it and none
  * that denies it. The exemptions for super users and the security mode `migrate` are in the gateway's `Rights`.
  */
-import { type Acl, anyPrincipal, Operation, PatternType, Permission, wildcard } from '../protocol/domain/acl.ts'
+import {
+  type Acl,
+  anyPrincipal,
+  isTubeResource,
+  isWildcard,
+  Operation,
+  PatternType,
+  Permission,
+  wildcard
+} from '../protocol/domain/acl.ts'
 import { canonicalAddress } from './ip-address.ts'
 import { nameLengthMax } from './tables.ts'
 
@@ -59,8 +68,11 @@ export class Authorizer {
   /** The cached decisions, by principal and then host. Nesting the maps avoids building a combined key per lookup. */
   readonly #cache = new Map<string, Map<string, Decisions>>()
   #cached = 0
+  readonly #separatesTubes: boolean
 
-  constructor (acls: Iterable<Acl> = []) {
+  /** @param separatesTubes  whether the topic `*` excludes tubes */
+  constructor (acls: Iterable<Acl> = [], separatesTubes = false) {
+    this.#separatesTubes = separatesTubes
     for (const acl of acls) this.add(acl)
   }
 
@@ -167,7 +179,7 @@ export class Authorizer {
         for (const rule of rules.get(patternKey(type, patternType, pattern)) ?? []) found.push(rule)
       }
       add(PatternType.Literal, name)
-      add(PatternType.Literal, wildcard)
+      if (!this.#separatesTubes || !isTubeResource(type, name)) add(PatternType.Literal, wildcard)
       for (const length of prefixLengths.keys()) {
         if (length <= name.length) add(PatternType.Prefixed, name.slice(0, length))
       }
@@ -222,5 +234,4 @@ function ruleOf (acl: Acl): Rule {
 const patternKey = (type: number, patternType: number, name: string): string => `${type} ${patternType} ${name}`
 const hostOf = ({ host }: Subject): string => host.includes(':') ? canonicalAddress(host) ?? host : host
 const isFor = (rule: Rule, host: string): boolean => rule.host === wildcard || rule.host === host
-const isWildcard = (acl: Acl): boolean => acl.patternType === PatternType.Literal && acl.resourceName === wildcard
 const entriesOf = (text: string): number => 1 + Math.floor(text.length / charactersPerEntry)

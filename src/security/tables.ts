@@ -2,7 +2,7 @@
  * The users, ACLs and quotas that result from the metadata log. The controller has them as part of its state, and each
  * thread has a copy. Entries are replaced and never modified, so copies can share them.
  */
-import type { Acl } from '../protocol/domain/acl.ts'
+import { type Acl, isWildcard, PatternType, ResourceType, tubeResource } from '../protocol/domain/acl.ts'
 import type { ScramMechanism } from './sasl/mechanisms.ts'
 import type { ScramVerifier } from './sasl/scram-keys.ts'
 import { entityKey, type Quota } from './quota.ts'
@@ -49,10 +49,12 @@ export interface PackedSecurity {
   readonly users: readonly User[]
   readonly acls: readonly PackedAcl[]
   readonly quotas: readonly Quota[]
+  /** Omitted below feature level 19. */
+  readonly separatesTubes?: true
 }
 
 export class SecurityTables {
-  /** The number of records applied since the log began. Tables of the same version are equal on all brokers. */
+  /** The number of changes since the log began. Tables of the same version are equal on all brokers. */
   version = 0
   readonly users: Map<string, User>
   /** All ACLs, keyed by {@link aclKey}. */
@@ -61,6 +63,8 @@ export class SecurityTables {
   readonly quotas: Map<string, Quota>
   /** An upper bound for the size of the entries in a snapshot. */
   bytes = 0
+  /** Whether the topic `*` excludes tubes. It does from feature level 19 on. */
+  separatesTubes = false
 
   constructor (original?: SecurityTables) {
     this.users = new Map(original?.users)
@@ -68,11 +72,13 @@ export class SecurityTables {
     this.quotas = new Map(original?.quotas)
     this.version = original?.version ?? 0
     this.bytes = original?.bytes ?? 0
+    this.separatesTubes = original?.separatesTubes ?? false
   }
 
-  static unpack ({ version, users, acls, quotas }: PackedSecurity): SecurityTables {
+  static unpack ({ version, users, acls, quotas, separatesTubes }: PackedSecurity): SecurityTables {
     const tables = new SecurityTables()
     tables.version = version
+    tables.separatesTubes = separatesTubes ?? false
     for (const user of users) tables.#put(tables.users, user.name, withOwnBytes(user), userBytes)
     for (const acl of acls.map(unpackAcl)) tables.#put(tables.acls, aclKey(acl), acl, aclBytes)
     for (const quota of quotas) tables.#put(tables.quotas, entityKey(quota.entity), quota, quotaBytes)
@@ -80,8 +86,28 @@ export class SecurityTables {
   }
 
   pack (): PackedSecurity {
-    const { version, users, acls, quotas } = this
-    return { version, users: [...users.values()], acls: [...acls.values()].map(packAcl), quotas: [...quotas.values()] }
+    const { version, users, acls, quotas, separatesTubes } = this
+    return {
+      version,
+      users: [...users.values()],
+      acls: [...acls.values()].map(packAcl),
+      quotas: [...quotas.values()],
+      ...separatesTubes && { separatesTubes }
+    }
+  }
+
+  /**
+   * Takes the tubes out of the topic `*`, and repeats each ACL on it for all tubes. Both are one change, so no decision
+   * differs at any moment. It may exceed the limits, which then only refuse further entries.
+   */
+  separateTubes (): void {
+    this.version++
+    this.separatesTubes = true
+    for (const acl of [...this.acls.values()]) {
+      if (acl.resourceType !== ResourceType.Topic || !isWildcard(acl)) continue
+      const forTubes = { ...acl, resourceName: tubeResource(''), patternType: PatternType.Prefixed }
+      this.#put(this.acls, aclKey(forTubes), forTubes, aclBytes)
+    }
   }
 
   apply (record: SecurityRecord): void {

@@ -11,7 +11,7 @@ import {
 import { aclsMatching } from '../../src/security/acl-filter.ts'
 import { Authorizer, cachedMax, type Subject } from '../../src/security/authorizer.ts'
 import { canonicalAddress } from '../../src/security/ip-address.ts'
-import { aclKey } from '../../src/security/tables.ts'
+import { aclKey, SecurityTables } from '../../src/security/tables.ts'
 import fc from '../support/properties.ts'
 import { aclOf } from './acls.ts'
 
@@ -69,6 +69,27 @@ t.test('decisions follow the model through additions and removals', async t => {
   t.pass()
 })
 
+t.test('the separation of tubes changes no decision', async t => {
+  const resourceName = fc.constantFrom('*', '*', 'a', ':', ':tube:', ':tube:a')
+  const decisions = ({ acls, separatesTubes }: SecurityTables): string => {
+    const authorizer = new Authorizer(acls.values(), separatesTubes)
+    const named = [Topic, Group].flatMap(type =>
+      ['a', 'x', ':tube:a', ':tube:x'].map(name => authorizer.operations(alice, type, name))
+    )
+    return String([named, authorizer.any(alice, Write, Topic)])
+  }
+  fc.assert(fc.property(fc.array(fc.tuple(anyAcl, resourceName), { maxLength: 8 }), acls => {
+    const tables = new SecurityTables()
+    for (const [acl, resourceName] of acls) {
+      tables.apply({ kind: 'acl-created', acl: { ...acl, resourceName }, author: '' })
+    }
+    const before = decisions(tables)
+    tables.separateTubes()
+    return decisions(SecurityTables.unpack(tables.pack())) === before
+  }))
+  t.pass()
+})
+
 t.test('an explanation names the deciding ACL', async t => {
   const allow = aclOf({ resourceName: '*' })
   const deny = aclOf({ resourceName: 'secret', patternType: PatternType.Prefixed, permissionType: Permission.Deny })
@@ -117,11 +138,12 @@ t.test('filters select by pattern type as in Kafka', async t => {
     aclOf({ resourceName: 'ord', patternType: Prefixed }),
     aclOf({ patternType: Prefixed, principal: 'User:*' })
   ]
+  const tables = { acls: new Map(acls.map(acl => [aclKey(acl), acl])), separatesTubes: true }
   const select = (filter: Partial<AclFilter>): number[] =>
-    aclsMatching({ ...aclOf(), principal: null, ...filter }, new Map(acls.map(acl => [aclKey(acl), acl])))
-      .map(acl => acls.indexOf(acl))
+    aclsMatching({ ...aclOf(), principal: null, ...filter }, tables).map(acl => acls.indexOf(acl))
   t.same([Any, Match, Literal, Prefixed].map(patternType => select({ patternType })), [[0, 3], [0, 1, 2, 3], [0], [3]])
   t.same(select({ patternType: Match, resourceName: 'order' }), [1, 2])
+  t.same(select({ patternType: Match, resourceName: ':tube:mail' }), [], 'the wildcard does not apply to a tube')
   t.same(select({ patternType: Prefixed, resourceName: null }), [2, 3])
   t.same(select({ patternType: Any, principal: 'User:alice' }), [0], 'a principal is compared literally')
   t.same(select({ principal: 'User:alice' }), [0])

@@ -31,7 +31,7 @@ export class SecurityFeed {
     out.turnEnd()
   }
 
-  /** Called after a snapshot is loaded. Publishes an empty change, which makes network actors fetch a full copy. */
+  /** Called after a snapshot or a migration. Publishes an empty change, so network actors fetch a full copy. */
   replaced (): void {
     this.#records = []
   }

@@ -47,7 +47,9 @@ export async function recover (
   const { state } = entries.machine
   const losses: Loss[] = fitTopics(state, metadata, sources, backup)
   losses.push(...await fitArchivedTopics(state, metadata, sources, clusterId))
-  state.featureLevel = Math.max(state.featureLevel, backup?.featureLevel ?? 0)
+  // The record also migrates metadata that is older than the backup.
+  const level = backup?.featureLevel ?? 0
+  if (level > state.featureLevel) state.apply({ kind: 'feature-finalized', level })
 
   const names = repaired?.partitions ??
     [...state.topics.values()].flatMap(({ id: topicId, name: topic, partitions }) =>

@@ -67,6 +67,8 @@ export const patternOf = (resourceType: Acl['resourceType'], name: string): Patt
     ? { resourceType, resourceName: name.slice(0, -1), patternType: 'prefixed' }
     : literal(resourceType, name)
 
+const allTubes = patternOf('Topic', tubeResource(wildcard))
+
 /** Returns the prefix pattern that covers all transactional ids that the SDK generates for a group or a user. */
 const generatedIds = (owner: string): Pattern => patternOf('TransactionalId', generatedIdPrefix(owner) + wildcard)
 
@@ -123,7 +125,7 @@ export function aclsOfRole (role: Role, resources: RoleResources): Acl[] {
     case 'monitor':
       return [
         ...allow(
-          [clusterPattern, literal('Topic', wildcard), literal('Group', wildcard)],
+          [clusterPattern, literal('Topic', wildcard), allTubes, literal('Group', wildcard)],
           'Describe',
           'DescribeConfigs'
         ),

@@ -10,7 +10,10 @@ export interface Acl {
   /** Allowing `Read`, `Write`, `Delete` or `Alter` also allows `Describe`. */
   readonly operation: AclOperation
   readonly resourceType: 'Topic' | 'Group' | 'Cluster' | 'TransactionalId' | 'DelegationToken' | 'User'
-  /** The resource's name, or `*` for all. The cluster is `kafka-cluster`, and a tube is the topic `:tube:NAME`. */
+  /**
+   * The resource's name, or `*` for all. The cluster is `kafka-cluster`. A tube is the topic `:tube:NAME`, and all
+   * tubes are the prefix `:tube:`, which `*` does not include.
+   */
   readonly resourceName: string
   /** Whether `resourceName` is a whole name or a prefix; `literal` by default. */
   readonly patternType?: 'literal' | 'prefixed' | undefined

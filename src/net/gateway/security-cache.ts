@@ -62,7 +62,7 @@ export class SecurityCache {
   }
 
   /** The current users, ACLs and quotas. A full reload replaces the object, so do not keep a reference to it. */
-  get tables (): Pick<SecurityTables, 'version' | 'users' | 'acls' | 'quotas'> {
+  get tables (): Pick<SecurityTables, 'version' | 'users' | 'acls' | 'quotas' | 'separatesTubes'> {
     return this.#tables
   }
 
@@ -118,7 +118,7 @@ export class SecurityCache {
     if (tables !== null && tables.version > this.#tables.version) {
       const before = this.#tables.users
       this.#tables = SecurityTables.unpack(tables)
-      this.#authorizer = new Authorizer(this.#tables.acls.values())
+      this.#authorizer = new Authorizer(this.#tables.acls.values(), this.#tables.separatesTubes)
       const names = [...before.keys(), ...this.#tables.users.keys()]
       this.#notify(new Map(names.map(name => [name, before.get(name)])), true, true)
     }

@@ -42,7 +42,7 @@ export type Permission = typeof Permission[keyof typeof Permission]
 
 /** The name of the one resource of type `Cluster`. */
 export const clusterResource = 'kafka-cluster'
-/** As an ACL's literal resource name, `*` matches every resource. As an ACL's host, it matches every host. */
+/** As an ACL's literal resource name, `*` matches every resource but tubes. As its host, it matches every host. */
 export const wildcard = '*'
 export const anyPrincipal = 'User:*'
 
@@ -51,6 +51,9 @@ export const anyPrincipal = 'User:*'
  * Topic names have no colon, so a prefixed ACL that is meant for topics never covers a tube.
  */
 export const tubeResource = (tube: string): string => `:tube:${tube}`
+
+export const isTubeResource = (type: number, name: string): boolean =>
+  type === ResourceType.Topic && name.startsWith(tubeResource(''))
 
 export interface Acl {
   readonly resourceType: number
@@ -61,6 +64,9 @@ export interface Acl {
   readonly operation: number
   readonly permissionType: number
 }
+
+export const isWildcard = (acl: Acl): boolean =>
+  acl.patternType === PatternType.Literal && acl.resourceName === wildcard
 
 /** Selects ACLs. Null and `Any` match every value. */
 export interface AclFilter extends Omit<Acl, 'resourceName' | 'principal' | 'host'> {

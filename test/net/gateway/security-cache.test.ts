@@ -1,7 +1,9 @@
 /** A thread's copy of users and ACLs, with a controller whose messages are lost, repeated or outdated. */
 import t from 'tap'
 import type { SecuritySynced } from '../../../src/actors/controller/messages.ts'
-import { Operation, ResourceType } from '../../../src/protocol/domain/acl.ts'
+import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
+import { Operation, ResourceType, tubeResource } from '../../../src/protocol/domain/acl.ts'
+import { newLevel } from '../../../src/protocol/domain/versions.ts'
 import { SecurityCache, type SecurityChange } from '../../../src/net/gateway/security-cache.ts'
 import type { SecurityRecord } from '../../../src/security/records.ts'
 import { SecurityTables } from '../../../src/security/tables.ts'
@@ -73,6 +75,27 @@ t.test('a repeated push changes nothing, and a lost one is fetched', async t => 
   t.notOk(kit.mayRead)
   t.same(kit.cache.credential('bob', mechanism), verifier)
   t.same([kit.requests, kit.timers], [[], []])
+})
+
+t.test('a wildcard from before level 19 keeps its tubes, and a later one has none', async t => {
+  const [kit, state] = [new Kit(), new MetadataState([])]
+  kit.tables = state.security
+  const grantAll = (principal: string): () => void =>
+    kit.commit({ kind: 'acl-created', acl: aclOf({ principal, resourceName: '*' }), author })
+  const readers = (name: string): string[] =>
+    ['User:early', 'User:late'].filter(principal =>
+      kit.cache.authorizer.allows({ principal, host: '::1' }, Operation.Read, ResourceType.Topic, name)
+    )
+  state.apply({ kind: 'feature-finalized', level: newLevel - 1 })
+  grantAll('User:early')()
+  state.apply({ kind: 'feature-finalized', level: newLevel })
+  grantAll('User:late')()
+  t.same(readers(tubeResource('mail')), ['User:early'], 'a thread that has missed the rise does not apply the push')
+  kit.reply()
+  t.same(readers(tubeResource('mail')), ['User:early'])
+  t.same(readers('orders'), ['User:early', 'User:late'])
+  state.apply({ kind: 'feature-finalized', level: newLevel })
+  t.equal(state.security.acls.size, 3, 'a repeated record adds nothing')
 })
 
 t.test('a gap during a request is fetched afterwards', async t => {

@@ -18,6 +18,7 @@ import type { QuotaSet } from '../../../protocol/domain/prefix-quota.ts'
 import type { BackupNote, StoreNote } from '../../../protocol/domain/backup-note.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import { type SlotRelease, type SlotTable, withSlots } from '../../../protocol/domain/message-slots.ts'
+import { newLevel } from '../../../protocol/domain/versions.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
 import { type PackedSecurity, SecurityTables } from '../../../security/tables.ts'
 import type { BrokerRegistration } from '../messages.ts'
@@ -108,7 +109,7 @@ export interface MetadataTables {
   readonly featureLevel: number
   /** The stored broker settings. Omitted if there are none, as in the snapshots of earlier versions. */
   readonly brokerConfigs?: BrokerConfigs
-  /** Omitted until the first user, ACL or quota is stored. */
+  /** Omitted until these tables first change. */
   readonly security?: PackedSecurity
   /** The silences that mute alerts. Omitted if there are none. */
   readonly silences?: readonly Silence[]
@@ -144,6 +145,8 @@ export interface Change {
   readonly config?: true
   readonly brokers?: true
   readonly security?: SecurityRecord
+  /** Set if the ACLs have changed in a way that no security record describes. */
+  readonly securityReplaced?: true
 }
 
 const none: Members = []
@@ -624,7 +627,9 @@ export class MetadataState {
     for (const { nodeId, registered, isRemoved } of this.members.values()) {
       if (registered && isRemoved === undefined && !this.brokers.has(nodeId)) this.#markRemoved(nodeId, true)
     }
-    return { brokers: true }
+    if (level < newLevel || this.security.separatesTubes) return { brokers: true }
+    this.security.separateTubes()
+    return { brokers: true, securityReplaced: true }
   }
 
   #changeBroker (nodeId: NodeId, change: Partial<BrokerState>): Change {

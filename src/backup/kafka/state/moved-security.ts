@@ -106,7 +106,6 @@ function movedAcls (state: KafkaState, note: Note, onObstacle: OnObstacle): Acl[
     const wouldWiden = topic.startsWith(':') || (acl.host.includes(':') && !javaIpv6.test(acl.host))
     const problem = aclProblem(acl) ?? (wouldWiden ? 'it would allow more than in Kafka' : undefined)
     if (problem !== undefined) return dropped(acl, problem)
-    if (topic === wildcard) note('rights on all topics will also apply to job queues', acl.principal)
     if (!acl.principal.startsWith('User:') || acl.host.includes('/')) {
       note('ACLs for groups of users or ranges of addresses allow nothing in RingMQ', aclText(acl))
     }

@@ -61,7 +61,10 @@ const operation = v.picklist([
   'TwoPhaseCommit'
 ])
 const resourceType = v.picklist(['Topic', 'Group', 'Cluster', 'TransactionalId', 'DelegationToken', 'User'])
-const resourceName = doc(text(1), '`*` means all. The cluster is `kafka-cluster`, and a tube the topic `:tube:NAME`.')
+const resourceName = doc(
+  text(1),
+  '`*` means all but tubes. The cluster is `kafka-cluster`, and a tube the topic `:tube:NAME`.'
+)
 const patternType = v.picklist(['literal', 'prefixed'])
 const permission = v.picklist(['allow', 'deny'])
 const host = text(1)

@@ -185,7 +185,7 @@ t.test('ordinary ACLs move unchanged', async t => {
     deny('Group:unused')
   ]
   t.strictSame(move({ acls }).acls, acls)
-  warns(t, move({ acls }), /job queues: User:ann$/)
+  warns(t, move({ acls }))
 })
 
 t.test('an ACL that allowed nothing in Kafka allows nothing in RingMQ', async t => {

@@ -18,7 +18,7 @@ export const handleDescribeAcls: Handler<'describeAcls'> = (exchange, filter, co
   else {
     respondWhenCurrent(exchange, context, (): ResponseOf<typeof describeAcls> => {
       const byResource = Map.groupBy(
-        aclsMatching(filter, security.tables.acls),
+        aclsMatching(filter, security.tables),
         ({ resourceType, patternType, resourceName }) => `${resourceType} ${patternType} ${resourceName}`
       )
       return { errorCode: ErrorCode.NONE, resources: Array.from(byResource.values(), acls => ({ ...acls[0]!, acls })) }
