@@ -40,7 +40,7 @@ export type {
 } from './admin/rebalancer.ts'
 export type { MoveWait, WaitingMoves } from '../protocol/domain/placement/move-waits.ts'
 export type { ExposedPartition } from '../protocol/domain/placement/risks.ts'
-export type { UserOptions, UserSummary } from './admin/security-admin.ts'
+export type { RestrictionOptions, UserOptions, UserSummary } from './admin/security-admin.ts'
 export type { Consumer, EachOptions } from './consumer/consumer.ts'
 export type { WorkContext } from './consumer/reading.ts'
 export type { DeserializerContext, DeserializerOptions, Deserializers } from './consumer/deserializers.ts'

@@ -40,7 +40,7 @@ t.test('a secured cluster', async t => {
    * the second step voids an earlier cookie. A broker that knows a later topic has applied both.
    */
   const setUser = async (user: string, password: string) => {
-    t.equal((await asAdmin(`/users/${user}`, { method: 'PUT', body: { password } })).status, 204)
+    t.equal((await asAdmin(`/users/${user}`, { method: 'PUT', body: { password, disconnect: false } })).status, 204)
     const name = `marker-${markers++}-end`
     await asAdmin('/topics', { method: 'POST', body: { name } })
     for (const broker of brokers.running.values()) {
@@ -104,7 +104,9 @@ t.test('a secured cluster', async t => {
 
   await t.test('ends the stream and the cookie of a user that gets a new password, or is deleted', async t => {
     let password = 'first-secret'
-    for (const revoke of [{ method: 'PUT', body: { password: 'second-secret' } }, { method: 'DELETE' }]) {
+    for (
+      const revoke of [{ method: 'PUT', body: { password: 'second-secret', disconnect: false } }, { method: 'DELETE' }]
+    ) {
       const headers = await setUser('bob', password += '!')
       const stream = await open(address, '/api/v1/topics/orders/messages/tail', { ca, headers })
       t.equal(stream.statusCode, 200)

@@ -229,7 +229,7 @@ t.test('a new password closes connections only on request, and a deletion always
   }
   await mq.admin().setUser('bob', { password: 'one' })
   const first = await bob('one')
-  await mq.admin().setUser('bob', { password: 'two' })
+  await mq.admin().setUser('bob', { password: 'two', disconnect: false })
   const second = await bob('two')
   t.equal(await whoIs(first), 'User:bob SCRAM-SHA-512')
   await mq.admin().setUser('bob', { password: 'three', disconnect: true })

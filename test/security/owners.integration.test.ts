@@ -79,7 +79,7 @@ t.test('what was stored without an owner keeps working, and the status lists it 
   t.same(await boxesOf('off'), ['early.off.dlq'], "the group's own topic displaces a foreign one")
 })
 
-t.test("a user's quota holds for its runs, and its deletion suspends them although its ACLs stay", async t => {
+t.test("a user's quota holds for its runs, and its deletion suspends them", async t => {
   await admin.createTopic({ name: 'orders' })
   await admin.setUser('shop', { password: 'a long password' })
   await admin.createAcls(aclsOfRole('producer', { principal: 'User:shop', topic: ['orders'] }))

@@ -32,9 +32,9 @@ export async function grant ({ cluster }: Session, flags: AclFlags): Promise<voi
   const acls = aclsIn(flags, principal)
   if (flags.dryRun === true) return printChange(flags, 'would create', acls)
   const admin = new SecurityAdmin(cluster)
-  await admin.createAcls(acls)
+  await admin.createAcls(acls, { force: flags.force })
   printChange(flags, 'created', acls)
-  await noteUnknownUser(admin, principal.slice(principal.indexOf(':') + 1))
+  if (flags.force !== true) await noteUnknownUser(admin, principal.slice(principal.indexOf(':') + 1))
   if (!acls.some(({ resourceType }) => resourceType === 'TransactionalId')) return
   for (const other of overlappingIds(acls, await list(admin, {}))) {
     printNote(

@@ -22,6 +22,7 @@ export interface AclFlags extends ClientFlags {
   readonly literal?: boolean
   readonly host?: string
   readonly deny?: boolean
+  readonly force?: boolean
   readonly all?: boolean
   readonly dryRun?: boolean
 }

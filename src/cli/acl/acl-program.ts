@@ -19,7 +19,8 @@ export const roles: Readonly<Record<Role, string>> = {
 const help = `
 Roles:
 ${Object.entries(roles).map(([name, about]) => `  ${name.padEnd(19)}${about}`).join('\n')}
-A resource's flag may be repeated. A name that ends with * is a prefix, and '*' stands for all.`
+A resource's flag may be repeated. A name that ends with * is a prefix, and '*' stands for all.
+The topic '*' includes no tubes.`
 
 export function addAclCommands (program: Command): void {
   const add = addClientGroup(program, 'acl', 'grant, revoke and explain rights', () => import('./acl-commands.ts'))
@@ -50,6 +51,7 @@ export function addAclCommands (program: Command): void {
     'grant --user CN=mailer --role worker --tube emails',
     "grant --user shop --operation Create --operation Delete --topic 'shop-*'"
   ], commands => commands.grant))
+    .option('--force', 'accept a denial for a name that has no password')
   selects(add(
     'list',
     'list all ACLs, or those that apply to a user or a resource',

@@ -1,7 +1,7 @@
 /** Implements `quota set`, `list` and `remove` for clients, and passes the quotas for names on. */
 import { exactSize, parseSize } from '../../base/text/units.ts'
 import type { Quota, QuotaEntity } from '../../client/admin/quotas.ts'
-import { SecurityAdmin } from '../../client/admin/security-admin.ts'
+import { type RestrictionOptions, SecurityAdmin } from '../../client/admin/security-admin.ts'
 import { quotaKindNames } from '../../protocol/domain/prefix-quota.ts'
 import { canHaveQuota } from '../../security/quota.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
@@ -12,7 +12,6 @@ import { identify } from '../security/own-apis.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
 import { reject } from '../terminal/times.ts'
-import { noteUnknownUser } from '../user/unknown-user.ts'
 import { flagOf, type PrefixFlags, removeForNames, setForNames, valueOf } from './prefix-quotas.ts'
 
 export { showUse } from './prefix-quotas.ts'
@@ -27,7 +26,7 @@ const limits = [
 ] as const
 type Limit = typeof limits[number]
 
-type QuotaFlags = PrefixFlags & Partial<Record<Limit['option'] | keyof QuotaEntity, string>>
+type QuotaFlags = PrefixFlags & Partial<Record<Limit['option'] | keyof QuotaEntity, string>> & RestrictionOptions
 
 /** The name that stands for Kafka's default quota entity: each user, client id or IP without a quota of its own. */
 const each = '*'
@@ -40,12 +39,11 @@ export async function setQuota (session: Session, flags: QuotaFlags): Promise<vo
   if (given.length === 0) throw usageError(`no limit named; use ${flagsOf(limits)}`)
   const values = Object.fromEntries(given.map(limit => [limit.key, parseLimit(limit, flags[limit.option]!)]))
   checkLimits(entity, given.filter(({ key }) => values[key] !== null))
-  const admin = new SecurityAdmin(cluster)
-  await admin.setQuotas(entity, values)
+  await new SecurityAdmin(cluster).setQuotas(entity, values, { force: flags.force })
   printResult(flags, `set for ${entityAsText(entity)}: ${valuesAsText(values)}`)
   if (entity.user !== undefined && (await identify(cluster).catch(() => undefined))?.mode === 'off') {
     printNote('note: security is off, so every client is the user ANONYMOUS; use --client-id to tell them apart')
-  } else if (typeof entity.user === 'string') await noteUnknownUser(admin, entity.user)
+  }
 }
 
 export async function listQuotas ({ cluster, config }: Session, { json }: ClientFlags): Promise<void> {

@@ -24,6 +24,7 @@ export function addQuotaCommands (program: Command): void {
     .option('--mutation-rate <n>', 'partitions created or deleted per second')
     .option('--connection-rate <n>', 'new connections per second, for --ip')
     .option('--connections <n>', 'open connections')
+    .option('--force', 'accept a --user that has no password')
     .option('--max-jobs <n>', 'for --name: unfinished jobs')
     .option('--max-results <n>', 'for --name: finished jobs that keep their results')
     .option('--max-job-keys <n>', 'for --name: fairness keys of jobs')

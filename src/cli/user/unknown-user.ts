@@ -1,4 +1,4 @@
-/** Warns if an ACL or quota names a user that does not exist. That is allowed, but the name is often misspelt. */
+/** Warns if a grant names a user that does not exist. That is allowed, but the name is often misspelt. */
 import { suggestion } from '../../base/text/nearest.ts'
 import type { SecurityAdmin } from '../../client/admin/security-admin.ts'
 import { userNameProblem } from '../../security/caller.ts'

@@ -1,5 +1,6 @@
 /** Implements `user add`, `passwd`, `list` and `delete`. */
 import { suggestion } from '../../base/text/nearest.ts'
+import type { Acl } from '../../client/admin/acls.ts'
 import { SecurityAdmin } from '../../client/admin/security-admin.ts'
 import { iterationsMax, iterationsMin } from '../../security/sasl/scram-keys.ts'
 import { adminUser, principalOf, userNameProblem } from '../../security/caller.ts'
@@ -15,11 +16,12 @@ import { newPassword, type PasswordFlags } from './new-password.ts'
 interface UserFlags extends ClientFlags, PasswordFlags {
   readonly iterations?: string
   readonly disconnect?: boolean
+  readonly keepConnections?: boolean
   readonly ifNotExists?: boolean
 }
 
 /** The ACLs are needed only for advice, so errors are ignored: a Kafka cluster may have ACLs turned off. */
-const aclsOf = async (admin: SecurityAdmin, name: string): Promise<unknown[]> =>
+const aclsOf = async (admin: SecurityAdmin, name: string): Promise<Acl[]> =>
   await admin.listAcls({ principal: principalOf(name) }).catch(() => [])
 
 export async function addUser (session: Session, flags: UserFlags, words: readonly string[]): Promise<void> {
@@ -32,7 +34,7 @@ export async function addUser (session: Session, flags: UserFlags, words: readon
   // Check first, because Kafka's API would replace an existing user's password and lock out its programs.
   if ((await admin.listUsers()).some(user => user.name === name)) {
     if (flags.ifNotExists === true) return printResult(flags, `user ${name} exists already`)
-    const command = commandLine(`user passwd ${shellWord(name)}`, config)
+    const command = commandLine(`user passwd ${shellWord(name)} --keep-connections`, config)
     throw new CliError(`user ${name} exists already; change its password with: ${command}`, exitCode.rejected)
   }
   await admin.setUser(name, { password: await newPassword(name, flags), iterations })
@@ -44,7 +46,12 @@ export async function addUser (session: Session, flags: UserFlags, words: readon
 
 export async function changePassword (session: Session, flags: UserFlags, words: readonly string[]): Promise<void> {
   const name = words[0]!
-  const { disconnect = false } = flags
+  const { disconnect = false, keepConnections = false } = flags
+  if (disconnect === keepConnections) {
+    throw usageError(
+      "use either --disconnect, which closes the user's connections as after a leak, or --keep-connections"
+    )
+  }
   const admin = new SecurityAdmin(session.cluster)
   const { credentials } = await findUser(admin, session, name)
   const iterations = iterationsOf(flags) ?? Math.max(...credentials.map(({ iterations }) => iterations))
@@ -67,13 +74,13 @@ export async function deleteUser (session: Session, flags: ClientFlags, words: r
   const name = words[0]!
   const admin = new SecurityAdmin(session.cluster)
   await findUser(admin, session, name)
-  const acls = await aclsOf(admin, name)
+  const { allow = [], deny = [] } = Object.groupBy(await aclsOf(admin, name), ({ permission }) => permission!)
   await admin.deleteUser(name)
-  printResult(flags, `deleted user ${name}`)
+  printResult(flags, `deleted user ${name}${allow.length === 0 ? '' : ` and its ${plural(allow.length, 'grant')}`}`)
   await noteSchedules(session, name)
-  if (acls.length === 0) return
+  if (deny.length === 0) return
   const revoke = commandLine(`acl revoke --user ${shellWord(name)} --all`, session.config)
-  printNote(`note: a new user of this name would get its ${plural(acls.length, 'ACL')}; to prevent that: ${revoke}`)
+  printNote(`note: a new user of this name would get its ${plural(deny.length, 'denial')}; to prevent that: ${revoke}`)
 }
 
 async function noteSchedules (session: Session, user: string): Promise<void> {

@@ -29,10 +29,16 @@ export function addUserCommands (program: Command): void {
   takesPassword(add(
     'passwd <name>',
     "change a user's password",
-    ['passwd shop --password-env NEW_PASSWORD --disconnect'],
+    ['passwd shop --password-env NEW_PASSWORD --disconnect', 'passwd shop --keep-connections < new.password'],
     commands => commands.changePassword
   ))
-    .option('--disconnect', "also close the user's connections, as after a leak")
+    .option('--disconnect', "close the user's connections, as after a leak")
+    .option('--keep-connections', 'leave them open, as for a rotation; one of these two flags is required')
   add('list', 'list the users', ['list'], commands => commands.listUsers)
-  add('delete <name>', 'delete a user and close its connections', ['delete billing'], commands => commands.deleteUser)
+  add(
+    'delete <name>',
+    'delete a user and its grants, and close its connections',
+    ['delete billing'],
+    commands => commands.deleteUser
+  )
 }

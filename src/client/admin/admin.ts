@@ -25,7 +25,7 @@ import type { PrefixLimits, PrefixQuota } from './prefix-quotas.ts'
 import type { Quota, QuotaChanges, QuotaEntity } from './quotas.ts'
 import type { PlacementStatus, RebalanceOptions, RebalancePlan, Rebalancer } from './rebalancer.ts'
 import type { WaitingMessages } from './retry-now.ts'
-import type { SecurityAdmin, UserOptions, UserSummary } from './security-admin.ts'
+import type { SecurityAdmin, RestrictionOptions, UserOptions, UserSummary } from './security-admin.ts'
 import type { MessagePosition, SkipMessageOptions, SkippedMessage } from './skip-message.ts'
 import { warnOnce } from '../warnings.ts'
 import type { TopicDefault } from './topic-defaults.ts'
@@ -480,7 +480,8 @@ export class Admin {
   }
 
   /**
-   * Deletes a user and closes its connections. Its ACLs and quotas stay, and apply to a later user of the same name.
+   * Deletes a user and its grants, and closes its connections. Its denials and quotas stay, and apply to a later user
+   * of the same name. A user cannot delete itself.
    * @throws RingMQError  RESOURCE_NOT_FOUND
    */
   async deleteUser (name: string): Promise<void> {
@@ -490,14 +491,16 @@ export class Admin {
   /**
    * Adds ACLs, unless they exist. If the brokers reject one, they may have added the others.
    *
+   * @throws RingMQError  RESOURCE_NOT_FOUND for a denial of an unknown user
    * @example
    * await admin.createAcls([
    *   { principal: 'User:shop', operation: 'Write', resourceType: 'Topic', resourceName: 'orders' }
    * ])
    */
-  async createAcls (acls: readonly Acl[]): Promise<void> {
+  async createAcls (acls: readonly Acl[], options?: RestrictionOptions): Promise<void> {
     acls = copyArgument(acls)
-    await this.#security(async admin => await admin.createAcls(acls))
+    options = copyArgument(options)
+    await this.#security(async admin => await admin.createAcls(acls, options))
   }
 
   /**
@@ -526,13 +529,15 @@ export class Admin {
 
   /**
    * Atomically changes quotas of a user, client id or IP address. Limits that are not named keep their values.
+   * @throws RingMQError  RESOURCE_NOT_FOUND for a limit on an unknown user
    * @example await admin.setQuotas({ user: 'shop' }, { producer_byte_rate: 1_000_000, consumer_byte_rate: null })
    */
-  async setQuotas (entity: QuotaEntity, values: QuotaChanges): Promise<void> {
+  async setQuotas (entity: QuotaEntity, values: QuotaChanges, options?: RestrictionOptions): Promise<void> {
     entity = copyArgument(entity)
+    options = copyArgument(options)
     warnOfMap('values', values)
     values = copyArgument(values)
-    await this.#security(async admin => await admin.setQuotas(entity, values))
+    await this.#security(async admin => await admin.setQuotas(entity, values, options))
   }
 
   /** Returns the quotas for names that the user may see, each with its use. */

@@ -1,5 +1,6 @@
 /** Manages users, ACLs and quotas. It uses Kafka's standard requests, so it also works with Kafka brokers. */
-import { isControllerRefusal } from '../../protocol/domain/refusal-texts.ts'
+import { suggestion } from '../../base/text/nearest.ts'
+import { Permission } from '../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { alterClientQuotas } from '../../protocol/apis/alter-client-quotas.ts'
@@ -9,12 +10,13 @@ import { deleteAcls } from '../../protocol/apis/delete-acls.ts'
 import { describeAcls } from '../../protocol/apis/describe-acls.ts'
 import { describeClientQuotas } from '../../protocol/apis/describe-client-quotas.ts'
 import { describeUserScramCredentials } from '../../protocol/apis/describe-user-scram-credentials.ts'
+import { principalOf, userNameProblem } from '../../security/caller.ts'
 import { type ScramMechanism, scramMechanisms } from '../../security/sasl/mechanisms.ts'
 import { iterationsMax, iterationsMin, randomSalt, saltPassword } from '../../security/sasl/scram-keys.ts'
 import { requireKnownOptions, requireObject } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { isRetriable, retrying } from '../deadlines.ts'
-import { BrokerError, check, lacksController, type Needs } from '../errors/broker-error.ts'
+import { BrokerError, check, ignoreDenial, lacksController, type Needs } from '../errors/broker-error.ts'
 import { invalidArgument, RingMQError, shown } from '../errors/error.ts'
 import { isText } from '../security/security-options.ts'
 import { type Acl, type AclFilter, decodeAcl, encodeAcl, encodeFilter } from './acls.ts'
@@ -36,8 +38,17 @@ export interface UserOptions {
   readonly mechanisms?: ReadonlyArray<'SCRAM-SHA-256' | 'SCRAM-SHA-512'> | undefined
   /** The number of PBKDF2 iterations, from 4,096, which is the default, to 16,384. */
   readonly iterations?: number | undefined
-  /** Whether to close the user's open connections, for example after a leak; false by default. Kafka ignores it. */
+  /**
+   * Whether to close the user's open connections: true after a leak, and false for a rotation. It is required if the
+   * user exists. Kafka ignores it.
+   */
   readonly disconnect?: boolean | undefined
+}
+
+/** Options of `admin.createAcls` and `admin.setQuotas`. */
+export interface RestrictionOptions {
+  /** Accepts a denial or a quota for a name that has no password, such as one that a certificate is mapped to. */
+  readonly force?: boolean | undefined
 }
 
 interface Result {
@@ -50,8 +61,6 @@ const userOptions = ['password', 'mechanisms', 'iterations', 'disconnect'] satis
 const aclsAtOnce = 1000
 
 const codeOf = (mechanism: ScramMechanism): number => scramMechanisms.indexOf(mechanism) + 1
-const isInDoubt = ({ errorCode, errorMessage }: Result): boolean =>
-  errorCode === ErrorCode.NOT_CONTROLLER && !isControllerRefusal(errorMessage)
 
 /** Implements the user, ACL and quota methods of `Admin`, where they are documented. */
 export class SecurityAdmin {
@@ -82,6 +91,13 @@ export class SecurityAdmin {
   async setUser (name: string, options: UserOptions): Promise<void> {
     requireUser(name)
     const { password, mechanisms, iterations, disconnect } = checkedUser(options)
+    if (options.disconnect === undefined && (await this.#userNames())?.includes(name) === true) {
+      throw new RingMQError(
+        'INVALID_ARGUMENT',
+        `the user ${shown(name)} exists; to replace its password, set disconnect to true, which closes its ` +
+          'connections as after a leak, or to false'
+      )
+    }
     const upsertions = await Promise.all(mechanisms.map(async mechanism => {
       const salt = randomSalt()
       const saltedPassword = await saltPassword(mechanism, password, { salt, iterations })
@@ -102,31 +118,68 @@ export class SecurityAdmin {
     if (disconnect) await upsert(upsertions[0]!, true)
   }
 
-  async deleteUser (name: string): Promise<void> {
+  /**
+   * The grants go first, so that an interrupted call leaves none without a user, and can be repeated.
+   * @param caller  this client's principal
+   */
+  async deleteUser (name: string, caller = principalOf(this.#cluster.username ?? '')): Promise<void> {
     requireUser(name)
-    let hasExisted = false
-    for (const mechanism of scramMechanisms) if (await this.#deleteCredential(name, mechanism)) hasExisted = true
-    if (!hasExisted) throw new BrokerError(ErrorCode.RESOURCE_NOT_FOUND, `there is no user ${shown(name)}`)
-  }
-
-  /** @returns false if the user certainly had no such credential */
-  async #deleteCredential (name: string, mechanism: ScramMechanism): Promise<boolean> {
-    const request = { deletions: [{ name, mechanism: codeOf(mechanism) }], upsertions: [], disconnect: false }
-    let mayBeDeleted = false
-    const { results } = await this.#request(alterUserScramCredentials, 0, request, {
+    if ((await this.#userNames())?.includes(name) === false) {
+      throw new BrokerError(ErrorCode.RESOURCE_NOT_FOUND, `there is no user ${shown(name)}`)
+    }
+    const principal = principalOf(name)
+    // It would lose the right to finish the deletion.
+    if (principal === caller) throw new RingMQError('INVALID_ARGUMENT', 'a user cannot delete itself; log in as another')
+    await this.#request(deleteAcls, 3, { filters: [encodeFilter({ principal, permission: 'allow' })] }, {
       needs: { cluster: 'Alter' },
-      results: ({ results }) => {
-        mayBeDeleted ||= results.some(isInDoubt)
-        return results.filter(({ errorCode }) => errorCode !== ErrorCode.RESOURCE_NOT_FOUND)
-      },
-      canRepeat: false
+      // Kafka may have users without ACLs.
+      results: ({ results }) =>
+        results.flatMap(result => [result, ...result.matchingAcls])
+          .filter(({ errorCode }) => errorCode !== ErrorCode.SECURITY_DISABLED)
     })
-    return mayBeDeleted || results.every(({ errorCode }) => errorCode === ErrorCode.NONE)
+    for (const mechanism of scramMechanisms) await this.#deleteCredential(name, mechanism)
   }
 
-  async createAcls (acls: readonly Acl[]): Promise<void> {
+  async #deleteCredential (name: string, mechanism: ScramMechanism): Promise<void> {
+    const request = { deletions: [{ name, mechanism: codeOf(mechanism) }], upsertions: [], disconnect: false }
+    await this.#request(alterUserScramCredentials, 0, request, {
+      needs: { cluster: 'Alter' },
+      results: ({ results }) => results.filter(({ errorCode }) => errorCode !== ErrorCode.RESOURCE_NOT_FOUND)
+    })
+  }
+
+  /** Returns undefined if this client may not list the users. The change that follows then names the missing right. */
+  async #userNames (): Promise<string[] | undefined> {
+    return (await this.listUsers().catch(ignoreDenial))?.map(({ name }) => name)
+  }
+
+  /**
+   * Refuses to restrict a user that does not exist, because a misspelt name would leave the real one unrestricted.
+   * Names that no password can have, such as those of certificates and tokens, cannot be checked.
+   */
+  async #requireKnown (principals: readonly string[], options: RestrictionOptions): Promise<void> {
+    requireObject('options', options, '{ force: true }')
+    requireKnownOptions(options, ['force'])
+    if (options.force === true) return
+    const prefix = principalOf('')
+    const malformed = principals.find(principal => !principal.startsWith(prefix))
+    if (malformed !== undefined) throw invalidArgument('principal', malformed, `${prefix}NAME, unless you force it`)
+    const names = principals.map(one => one.slice(prefix.length)).filter(name => userNameProblem(name) === undefined)
+    const users = names.length === 0 ? undefined : await this.#userNames()
+    const unknown = users && names.find(name => !users.includes(name))
+    if (unknown === undefined) return
+    throw new BrokerError(
+      ErrorCode.RESOURCE_NOT_FOUND,
+      `there is no user ${shown(unknown)}; add it first, or use the option force if it logs in without a password` +
+        suggestion(unknown, users!)
+    )
+  }
+
+  async createAcls (acls: readonly Acl[], options: RestrictionOptions = {}): Promise<void> {
     if (!Array.isArray(acls)) throw invalidArgument('acls', acls, 'a list of ACLs')
     const all = acls.map(encodeAcl)
+    const denials = all.filter(({ permissionType }) => permissionType === Permission.Deny)
+    await this.#requireKnown([...new Set(denials.map(({ principal }) => principal))], options)
     for (let at = 0; at < all.length; at += aclsAtOnce) {
       await this.#request(
         createAcls,
@@ -176,8 +229,11 @@ export class SecurityAdmin {
     }))
   }
 
-  async setQuotas (entity: QuotaEntity, values: QuotaChanges): Promise<void> {
+  async setQuotas (entity: QuotaEntity, values: QuotaChanges, options: RestrictionOptions = {}): Promise<void> {
     const entries = [{ entity: encodeEntity(entity), ops: encodeChanges(values) }]
+    const { user } = entity
+    const limitsUser = typeof user === 'string' && entries[0]!.ops.some(({ remove }) => !remove)
+    await this.#requireKnown(limitsUser ? [principalOf(user)] : [], options)
     await this.#request(
       alterClientQuotas,
       1,

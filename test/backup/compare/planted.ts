@@ -120,7 +120,7 @@ export async function plantDifferences (
 async function fill (kafka: Planter): Promise<void> {
   const admin = kafka.sdk.admin()
   await admin.createAcls([acl])
-  await admin.setQuotas({ user: 'planted' }, { producer_byte_rate: 1000 })
+  await admin.setQuotas({ user: 'planted' }, { producer_byte_rate: 1000 }, { force: true })
   await admin.setUser('planted', { password: 'a password that does not move' })
   await admin.alterGroup('sharing', { 'share.delivery.count.limit': '3' })
   await Promise.all([...plain, 'returned', 'skipped', 'again', 'sized'].map(async name => {
@@ -153,7 +153,7 @@ async function plant (kafka: Planter, ringmq: Planter): Promise<void> {
   await admin.alterGroup('sharing', { 'share.delivery.count.limit': null })
   await admin.deleteAcls(acl)
   await admin.createAcls([{ ...acl, operation: 'Write' }])
-  await admin.setQuotas({ user: 'planted' }, { producer_byte_rate: 2000 })
+  await admin.setQuotas({ user: 'planted' }, { producer_byte_rate: 2000 }, { force: true })
   const changes = {
     key: { key: 'K' },
     value: { value: 'V' },

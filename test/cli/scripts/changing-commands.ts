@@ -159,18 +159,19 @@ export const rows: readonly Row[] = [
   row('security reset-admin keys', keys),
   row('user add anna --password-file password --iterations 4096', 'user delete anna'),
   row(user, 'user delete anna'),
-  row('user passwd anna --password-file password --iterations 4096', user),
-  row('user passwd anna --password-env PASSWORD', user),
+  row('user passwd anna --password-file password --iterations 4096 --disconnect', user),
+  row('user passwd anna --password-env PASSWORD --keep-connections', user),
   row('user delete anna', user),
   ...[resources, role].flatMap(flags => [
     row(`acl grant --user anna ${flags}`),
     row(`acl revoke --user anna ${flags}`, 'acl revoke --user anna --all', `acl grant --user anna ${flags}`)
   ]),
   row(
-    'quota set --user anna --client-id shop --produce-rate 1MB --consume-rate 1MB --request-percentage 50 --mutation-rate 5'
+    'quota set --user anna --client-id shop --produce-rate 1MB --consume-rate 1MB --request-percentage 50 --mutation-rate 5',
+    user
   ),
   row('quota set --ip 192.0.2.1 --connection-rate 5 --connections 5'),
-  row('quota remove --user anna --client-id shop', 'quota set --user anna --client-id shop --produce-rate 1MB'),
+  row('quota remove --user anna --client-id shop', 'quota set --user anna --client-id shop --produce-rate 1MB --force'),
   row('quota set --name shop-mail --max-jobs 5 --max-results 5 --max-job-keys 5 --max-tubes 5'),
   row('quota set --name shop-mail --max-schedules 5 --max-partitions 5 --max-waiting-messages 5 --max-groups 5'),
   row('quota set --name shop-mail --max-producers 5 --max-transactional-ids 5'),

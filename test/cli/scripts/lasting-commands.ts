@@ -50,7 +50,8 @@ export const workingCommands = listed(`
   cluster move held 0 --to b0 --wait, backup create --store held, backup list --store BUCKET,
   backup verify --store BUCKET, backup repair --store BUCKET, backup salvage --finish --store BUCKET,
   backup replay --store BUCKET --topic held, backup compare --kafka ADDRESS, archive check, archive replace-store,
-  consume held, jobs empty held, jobs put-flow, schedule set held --flow - --every 1d, user add anna, user passwd anna,
+  consume held, jobs empty held, jobs put-flow, schedule set held --flow - --every 1d, user add anna,
+  user passwd anna --disconnect,
   dlq list, dlq show 0-0 --topic held, dlq redrive --topic held --all, dlq drop --topic held --all, bench produce,
   bench consume, bench latency, bench jobs --jobs-port PORT`)
 

@@ -70,11 +70,10 @@ t.test('a failure says what is missing', async t => {
 })
 
 t.test('adding a user reports the rights that its name already has, as after an import', async t => {
-  t.match(await succeed('user add moved --password-env HOME'), /give it rights/)
   await succeed('acl grant --user moved --role monitor')
+  t.match(await succeed('user add moved --password-env HOME'), /already has 9 ACLs/)
   await succeed('user delete moved')
-  t.match(await succeed('user add moved --password-env HOME'), /already has 7 ACLs/)
-  await succeed('acl revoke --user moved --all')
+  t.match(await succeed('user add moved --password-env HOME'), /give it rights/, 'a deleted user leaves no grant')
   await succeed('user delete moved')
 })
 
@@ -85,17 +84,26 @@ t.test('a user is added once, changes its password and is deleted', async t => {
   t.match(await json('whoami --profile temp'), { principal: 'User:temp', isSuperUser: false })
   const file = join(dir, 'temp.password')
   writeFileSync(file, '\ufeffanother\r\n')
-  await succeed(`user passwd temp --password-file ${file} --iterations 5000`)
+  for (const flags of ['', ' --disconnect --keep-connections']) {
+    t.match(await run(`user passwd temp --password-file ${file}${flags}`), { code: 2, stderr: /either --disconnect/ })
+  }
+  await succeed(`user passwd temp --password-file ${file} --iterations 5000 --keep-connections`)
   t.match(await json('user list'), [{ name: 'temp', credentials: [{ iterations: 5000 }, { iterations: 5000 }] }])
   t.equal((await run('whoami --profile temp')).code, 9)
   await using client = new RingMQ({ brokers: broker.address, ...folder.login('temp', 'another') })
   t.strictSame(await client.admin().listTopics(), [])
   await succeed('acl grant --user temp --role monitor')
-  t.match(await run('user delete temp'), { code: 0, stderr: /would get its 7 ACLs.*--all/ })
+  await t.rejects(client.admin().deleteUser('temp'), { code: 'INVALID_ARGUMENT', message: /cannot delete itself/ })
+  const denial = 'acl grant --user temp --deny --operation Read --topic salaries'
+  await succeed(denial)
+  t.match(await run('user delete temp'), { code: 0, stdout: /its 9 grants/, stderr: /would get its 1 denial;.*--all/ })
+  t.match(await json('acl list --user temp'), [{ permission: 'deny' }])
+  t.match(await run(denial), { code: 4, stderr: /no user "temp".*force/ })
+  await succeed(`${denial} --force`)
   await succeed('acl revoke --user temp --all')
   t.strictSame(await json('acl list --user temp'), [])
-  t.match(await run('user passwd temp --password-env HOME'), { code: 4 })
-  t.match(await run('user passwd admin'), { code: 7, stderr: /reset-admin/ })
+  t.match(await run('user passwd temp --password-env HOME --disconnect'), { code: 4 })
+  t.match(await run('user passwd admin --disconnect'), { code: 7, stderr: /reset-admin/ })
   const { code, stderr } = await run('user add other --password-env hunter2')
   t.strictSame([code, stderr.includes('hunter2')], [2, false])
 })
@@ -236,10 +244,9 @@ t.test('deleting a user says that its schedules stop', async t => {
 })
 
 t.test('quotas are set, listed and removed', async t => {
-  t.match(await run('quota set --user shpo --produce-rate unlimited'), {
-    code: 0,
-    stderr: /shpo has no password.*token or listener/
-  })
+  t.match(await run('quota set --user shopp --produce-rate 1MB'), { code: 4, stderr: /no user "shopp".*mean shop/ })
+  await succeed('quota set --user shopp --produce-rate 1MB --force')
+  await succeed('quota remove --user shopp')
   await succeed('quota set --user shop --produce-rate 10MB --consume-rate 1MiB/s')
   await succeed('quota set --user * --client-id batch --request-percentage 12.5')
   await succeed('quota set --user User:shop --consume-rate unlimited')

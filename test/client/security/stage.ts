@@ -41,7 +41,7 @@ export class Stage {
 
   /** Creates a user without rights. @returns the options with which it logs in */
   async addUser (user: string): Promise<RingMQOptions & ReturnType<SecurityFolder['login']>> {
-    await this.admin.setUser(user, { password: passwordOf(user) })
+    await this.admin.setUser(user, { password: passwordOf(user), disconnect: false })
     // Kafka applies a change a moment after it has confirmed it.
     await until(async () =>
       (await this.admin.listUsers()).some(({ name, credentials }) => name === user && credentials.length === 2)

@@ -108,20 +108,27 @@ export function adminCases (t: Test, stage: Stage): void {
       (await admin.listUsers()).find(({ name }) => name === 'anna')?.credentials.slice()
     t.equal(await logsIn('SCRAM-SHA-256', passwordOf('anna')), true)
 
+    await t.rejects(admin.setUser('anna', { password: 'new' }), { code: 'INVALID_ARGUMENT', message: /disconnect/ })
     await admin.setUser('anna', { password: 'new', mechanisms: ['SCRAM-SHA-512'], iterations: 5000, disconnect: true })
     await until(async () => (await anna())!.length === 1)
     t.same(await anna(), [{ mechanism: 'SCRAM-SHA-512', iterations: 5000 }])
     t.equal(await logsIn('SCRAM-SHA-512', 'new'), true)
     t.equal(await logsIn('SCRAM-SHA-256', passwordOf('anna')), false, 'the old password is gone for all mechanisms')
 
+    await stage.grant('anna', 'worker', { tube: ['mail'] })
     await admin.deleteUser('anna')
     await until(async () => await anna() === undefined)
+    t.same(await admin.listAcls({ principal: 'User:anna' }), [])
     await t.rejects(admin.deleteUser('anna'), { code: 'RESOURCE_NOT_FOUND', message: 'there is no user "anna"' })
   })
 
   t.test('ACLs', async t => {
     const write: Acl = { principal: 'User:bert', operation: 'Write', resourceType: 'Topic', resourceName: 'b-1' }
     const deny: Acl = { ...write, resourceName: 'b-', patternType: 'prefixed', permission: 'deny', host: '10.0.0.1' }
+    await t.rejects(admin.createAcls([write, deny]), { code: 'RESOURCE_NOT_FOUND', message: /no user "bert"/ })
+    await t.rejects(admin.createAcls([{ ...deny, principal: 'user:bert' }]), { code: 'INVALID_ARGUMENT' })
+    t.same(await admin.listAcls({ principal: 'User:bert' }), [])
+    await stage.addUser('bert')
     await stage.allow([write, deny, { ...write, resourceName: 'c' }])
     const whole = { ...write, patternType: 'literal', permission: 'allow', host: '*' }
     t.same(await admin.listAcls({ resourceName: 'b-1' }), [whole])
@@ -135,6 +142,8 @@ export function adminCases (t: Test, stage: Stage): void {
     const entity = { user: 'cleo', clientId: null }
     const values = async (): Promise<object | undefined> =>
       (await admin.listQuotas()).find(({ entity }) => entity.user === 'cleo')?.values
+    await t.rejects(admin.setQuotas(entity, { producer_byte_rate: 1 }), { code: 'RESOURCE_NOT_FOUND' })
+    await stage.addUser('cleo')
     await admin.setQuotas(entity, { producer_byte_rate: 1000, consumer_byte_rate: 2000 })
     await admin.setQuotas(entity, { producer_byte_rate: null, request_percentage: 12.5 })
     await until(async () => 'request_percentage' in (await values() ?? {}))

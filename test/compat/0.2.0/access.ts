@@ -10,7 +10,7 @@ export async function storeAccess (clients: Clients, prefix: Prefix): Promise<vo
   const [admin, user] = [clients.sdk.admin(), `${prefix}-anna`]
   await createTopic(clients, `${prefix}-inbox`)
   await admin.setUser(user, { password: 'the first password' })
-  await admin.setUser(user, { password, mechanisms: ['SCRAM-SHA-256', 'SCRAM-SHA-512'] })
+  await admin.setUser(user, { password, mechanisms: ['SCRAM-SHA-256', 'SCRAM-SHA-512'], disconnect: false })
   await admin.setUser(`${prefix}-deleted`, { password })
   await admin.deleteUser(`${prefix}-deleted`)
 

@@ -18,10 +18,11 @@ t.test('owners on three secured brokers', { skip: withoutRelease, timeout: 600_0
   const admin = clients.sdk.admin()
   const [principal, password] = ['User:shop', 'a long password']
   await admin.setUser('shop', { password })
-  await admin.createAcls([
+  const acls = [
     ...aclsOfRole('producer', { principal, topic: ['orders'], tube: ['mail'] }),
     ...aclsOfRole('retrying-consumer', { principal, topic: ['orders'], group: ['shop'] })
-  ])
+  ]
+  await admin.createAcls(acls)
   await admin.createTopic({ name: 'orders', partitions: 1, replicas: 3 })
   const { client, library } = await importPackage(root)
   const config = { 'ringmq.retry.of': 'orders/shop' }
@@ -76,5 +77,6 @@ t.test('owners on three secured brokers', { skip: withoutRelease, timeout: 600_0
   await until(() => Date.now() > Math.max(...suspended) + 1500)
   t.same(await nextTicks(), suspended, 'their due ticks do not run')
   await admin.setUser('shop', { password })
+  await admin.createAcls(acls)
   await bothRun()
 })

@@ -16,7 +16,11 @@ t.test('a user gets what the ACLs allow, and learns which right is missing', asy
   await ok('POST /topics', { name: 'orders', partitions: 3, replicas: 3 })
   await ok('POST /topics', { name: 'secret', partitions: 3, replicas: 1 })
   await ok('PUT /users/a%2Fb', { password: 'a long password' })
+  t.equal((await api('PUT /users/a%2Fb', { password: 'another password' })).status, 400, 'disconnect is required')
   const right = { operation: 'Write', resourceType: 'Topic', resourceName: 'orders' }
+  const acls = [{ principal: 'User:ab', ...right, permission: 'deny' }]
+  t.equal((await api('POST /acls', { acls })).status, 404, 'a denial for an unknown user')
+  await ok('POST /acls', { acls, force: true })
   await ok('POST /acls', { acls: [{ principal: 'User:a/b', ...right }] })
   await ok('PATCH /quotas', { entity: { user: 'a/b' }, values: { producer_byte_rate: 1e6 } })
   t.match((await ok('GET /users')).items, [{ name: 'a/b' }])

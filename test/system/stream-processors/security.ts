@@ -127,7 +127,7 @@ export class Security {
     // SCRAM escapes the comma and the equals sign in names, but must not do so in passwords.
     const password = `secret, of=${name}`
     const stored = mechanism === 'PLAIN' ? 'SCRAM-SHA-256' : mechanism
-    await rig.client.admin().setUser(name, { password, mechanisms: [stored] })
+    await rig.client.admin().setUser(name, { password, mechanisms: [stored], disconnect: false })
     return { principal: `User:${name}`, login: { mechanism, username: name, password, ...files } }
   }
 

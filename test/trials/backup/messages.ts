@@ -120,7 +120,7 @@ export function tenants (): Workload {
       const [name, admin] = [nameOf(step), source.client.admin()]
       await source.createTopic(name)
       await source.client.producer().send({ topic: name, value: String(step) })
-      await admin.setUser(name, { password: passwordOf(name) })
+      await admin.setUser(name, { password: passwordOf(name), disconnect: false })
       await admin.createAcls(allow('Topic', name, 'Read', 'Write').map(acl => ({ principal: `User:${name}`, ...acl })))
     },
     async check (restored, { acknowledged }) {

@@ -52,7 +52,7 @@ export class Operator {
   static async open (rig: Rig, { url, env }: StoreAccess): Promise<Operator> {
     const [username, password] = ['archivist', 'the password of the archivist']
     const { paths } = rig.security!.folder
-    await rig.eventually(async () => await rig.client.admin().setUser(username, { password }))
+    await rig.eventually(async () => await rig.client.admin().setUser(username, { password, disconnect: false }))
     await succeed(['acl', 'grant', '--user', username, '--role', 'backup', '--profile', paths.profile])
     // This waits until every broker knows a later user, and therefore the earlier one too.
     await rig.security!.addUser(rig, 'later', 'SCRAM-SHA-256', allow('Topic', 'later', 'Read'))

@@ -114,8 +114,10 @@ export class KafkaCluster {
   /** Creates a user who has the administrator's password, and waits until every broker knows the user's rights. */
   async addUser (name: string, rights: readonly Right[]): Promise<void> {
     const admin = this.client.admin()
-    if (rights.length > 0) await admin.createAcls(rights.map(right => ({ principal: `User:${name}`, ...right })))
-    await admin.setUser(name, { password: this.#security.adminPassword })
+    if (rights.length > 0) {
+      await admin.createAcls(rights.map(right => ({ principal: `User:${name}`, ...right })), { force: true })
+    }
+    await admin.setUser(name, { password: this.#security.adminPassword, disconnect: false })
     // Brokers apply changes in order, so the credentials come last.
     for (const address of this.plainAddresses) {
       const client = await RawClient.connect(address)

@@ -69,7 +69,7 @@ export class Move {
     const summary = assertEqualClusters(await witness.survey(kafka.properties()), survey, output)
     for (const user of users) {
       assert.match(output, new RegExp(`SCRAM.*\\b${user}\\b`), 'the import lists the users that must be recreated')
-      await rig.client.admin().setUser(user, { password: security!.folder.adminPassword })
+      await rig.client.admin().setUser(user, { password: security!.folder.adminPassword, disconnect: false })
     }
     // This waits until every broker knows a later user, and therefore the earlier ones too.
     await security!.addUser(rig, 'later', 'SCRAM-SHA-256', allow('Topic', 'later', 'Read'))

@@ -64,8 +64,12 @@ async function openShop ({ kafka }: Move): Promise<void> {
       { name: 'shop-unused', config: { 'max.message.bytes': '5000000' } }
     ] as NewTopic[]
   ) await admin.createTopic({ partitions: 1, replicas: brokers, ...topic })
-  await admin.setQuotas({ user: 'shop' }, { producer_byte_rate: 5_000_000, consumer_byte_rate: 7_000_000 })
-  await admin.setQuotas({ user: 'reports', clientId: null }, { request_percentage: 12.5 })
+  await admin.setQuotas(
+    { user: 'shop' },
+    { producer_byte_rate: 5_000_000, consumer_byte_rate: 7_000_000 },
+    { force: true }
+  )
+  await admin.setQuotas({ user: 'reports', clientId: null }, { request_percentage: 12.5 }, { force: true })
   await admin.setQuotas({ ip: null }, { connection_creation_rate: 1000 })
   if (!kafka.isOlder) await admin.alterGroup('shop-workers', { 'share.auto.offset.reset': 'earliest' })
   await kafka.addUser('shop', [

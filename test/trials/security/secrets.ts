@@ -197,7 +197,7 @@ async function administer ({ planted, folder, cluster, keep, file, ringmq }: Sce
   const commands = [
     ['topic', 'create', '--topic', 'orders'],
     ['user', 'add', 'alice', '--password-file', file('first', first)],
-    ['user', 'passwd', 'alice', '--password-file', file('alice', password)],
+    ['user', 'passwd', 'alice', '--keep-connections', '--password-file', file('alice', password)],
     ['acl', 'grant', '--user', '*', '--role', 'producer', '--topic', 'orders'],
     ['user', 'list', '--json'],
     ['security', 'status', '--json'],

@@ -20,14 +20,18 @@ export const accessRoutes = [
 
   route(schemas.setUser, async (context, { params, body }) => await admin(context).setUser(params.name, body)),
 
-  route(schemas.deleteUser, async (context, { params }) => await admin(context).deleteUser(params.name)),
+  route(schemas.deleteUser, async (context, { params }) => {
+    await admin(context).deleteUser(params.name, context.caller.principal)
+  }),
 
   route(schemas.listAcls, async (context, { query: { limit, cursor, search, ...filter } }) => {
     const acls = await admin(context).listAcls(filter) as schemas.Acl[]
     return { ...pageOf(acls, acl => JSON.stringify(Object.values(acl)), { limit, cursor, search }), incomplete: [] }
   }),
 
-  route(schemas.createAcls, async (context, { body }) => await admin(context).createAcls(body.acls)),
+  route(schemas.createAcls, async (context, { body: { acls, force } }) => {
+    await admin(context).createAcls(acls, { force })
+  }),
 
   route(schemas.deleteAcls, async (context, { query: { dryRun, ...filter } }) => {
     if (Object.keys(filter).length === 0) throw invalid('the filter is empty, so it would delete every ACL')
@@ -60,7 +64,9 @@ export const accessRoutes = [
     return { ...pageOf(quotas, ({ entity }) => JSON.stringify(entity), query), incomplete: [] }
   }),
 
-  route(schemas.setQuotas, async (context, { body }) => await admin(context).setQuotas(body.entity, body.values)),
+  route(schemas.setQuotas, async (context, { body: { entity, values, force } }) => {
+    await admin(context).setQuotas(entity, values, { force })
+  }),
 
   route(schemas.listPrefixQuotas, async ({ cluster }, { query }) => {
     const page = pageOf(await listPrefixQuotas(cluster), ({ name }) => name, query)

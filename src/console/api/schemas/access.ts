@@ -31,14 +31,14 @@ export const setUser = endpoint({
     password: text(1),
     mechanisms: v.optional(v.pipe(v.array(mechanism), v.minLength(1), v.maxLength(2))),
     iterations: v.optional(whole(4096, 16_384)),
-    disconnect: flag("Closes the user's open connections.")
+    disconnect: v.optional(doc(v.boolean(), "Whether to close the user's connections. Required if the user exists."))
   })
 })
 
 export const deleteUser = endpoint({
   method: 'DELETE',
   path: '/users/:name',
-  summary: 'Delete a user; its ACLs and quotas stay',
+  summary: 'Delete a user and its grants; its denials and quotas stay',
   right: 'Alter on the cluster',
   params: ofUser
 })
@@ -68,6 +68,7 @@ const resourceName = doc(
 const patternType = v.picklist(['literal', 'prefixed'])
 const permission = v.picklist(['allow', 'deny'])
 const host = text(1)
+const force = flag('Accepts a denial or a quota for a name that has no password.')
 
 export const acl = v.object({ principal, operation, resourceType, resourceName, patternType, permission, host })
 export type Acl = Shape<typeof acl>
@@ -97,7 +98,8 @@ export const createAcls = endpoint({
       patternType: v.optional(patternType, 'literal'),
       permission: v.optional(permission, 'allow'),
       host: v.optional(host, '*')
-    }))
+    })),
+    force
   })
 })
 
@@ -149,7 +151,8 @@ export const setQuotas = endpoint({
   right: 'AlterConfigs on the cluster',
   body: v.strictObject({
     entity,
-    values: doc(v.record(text(), v.nullable(v.number())), 'Such as {"producer_byte_rate": 1000000}.')
+    values: doc(v.record(text(), v.nullable(v.number())), 'Such as {"producer_byte_rate": 1000000}.'),
+    force
   })
 })
 

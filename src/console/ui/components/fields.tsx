@@ -67,8 +67,10 @@ export function TextArea (props: FieldProps & { rows?: number, placeholder?: str
       <textarea {...control} rows={rows} placeholder={placeholder} spellcheck={false} defaultValue={initial} />} />
 }
 
-/** `options` are values, or pairs of a value and its label. */
-export function Select (props: FieldProps & { options: ReadonlyArray<string | readonly [string, string]> }): VNode {
+/** `options` are values, or pairs of a value and its label. With `required`, an empty first value cannot be sent. */
+export function Select (
+  props: FieldProps & { options: ReadonlyArray<string | readonly [string, string]>, required?: boolean }
+): VNode {
   const options = props.options.map(option => typeof option === 'string' ? [option, option] : option)
   const [value, setValue] = useState(String(props.initial ?? options[0]?.[0]))
   return <Field
@@ -76,6 +78,7 @@ export function Select (props: FieldProps & { options: ReadonlyArray<string | re
     control={control =>
       <select
         {...control}
+        required={props.required}
         value={value}
         onInput={event => setValue(event.currentTarget.value)}
         onChange={event => setValue(event.currentTarget.value)}>

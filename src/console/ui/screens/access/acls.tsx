@@ -132,15 +132,16 @@ export function AddAcl ({ principal, topic }: { principal?: string, topic?: stri
     title='Add ACLs'
     submit='Add'
     needs={onCluster('Alter')}
-    call={values => api('POST /acls', { body: { acls: aclsOf(values) } })}
+    call={values => api('POST /acls', { body: { acls: aclsOf(values), ...'force' in values && { force: true } } })}
     done={(_result, values) => `Added ${plural(aclsOf(values).length, 'ACL')}.`}>
-    {({ type }) =>
+    {({ type, permission }) =>
       <>
         <Row>
           <Input name='principal' label='Principal' initial={principal} placeholder='User:alice' required />
           <Select name='permission' label='Permission' options={[['allow', 'Allow'], ['deny', 'Deny']]} />
           <Input name='host' label='From host' placeholder='Any' />
         </Row>
+        {permission === 'deny' && <Force />}
         <Row>
           <Select name='type' label='Resource type' options={resourceTypes} />
           {type !== 'Cluster' &&
@@ -156,6 +157,10 @@ export function AddAcl ({ principal, topic }: { principal?: string, topic?: stri
         <p class='muted'>A producer needs Write on its topic. A consumer needs Read on its topic and on its group.</p>
       </>}
   </Action>
+}
+
+export function Force (): VNode {
+  return <Checkbox name='force' label='Force it for a user that has no password' />
 }
 
 function DeleteAcl ({ acl }: { acl: Acl }): VNode {

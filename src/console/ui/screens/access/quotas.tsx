@@ -9,6 +9,7 @@ import { api } from '../../state/api.ts'
 import { useMe } from '../../state/me.ts'
 import { useSearchedList } from '../../state/search.ts'
 import { byteRate, type Known, percent, rate } from '../../text/format.ts'
+import { Force } from './acls.tsx'
 
 const entityTypes = { user: 'User', clientId: 'Client id', ip: 'Address' }
 
@@ -93,7 +94,13 @@ function SetQuota ({ quota }: { quota?: Quota }): VNode {
     submit='Save'
     needs={onCluster('AlterConfigs')}
     call={values =>
-      api('PATCH /quotas', { body: { entity: entityOf(values), values: Object.fromEntries(changesOf(values)) } })}
+      api('PATCH /quotas', {
+        body: {
+          entity: entityOf(values),
+          values: Object.fromEntries(changesOf(values)),
+          ...(quota?.entity.user ?? values.force) !== undefined && { force: true }
+        }
+      })}
     done={() => 'Saved the quota.'}>
     {values =>
       <>
@@ -101,6 +108,7 @@ function SetQuota ({ quota }: { quota?: Quota }): VNode {
           <Select name='type' label='Applies to' options={types} />
           <Input name='name' label='Name' placeholder='The default for all' />
         </Row>}
+        {quota === undefined && 'user' in entityOf(values) && <Force />}
         <div class='columns narrow'>
           {limitsOf(values).map(({ name, title, unit }) =>
             <Input

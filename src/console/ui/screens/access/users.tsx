@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import type { User } from '../../../api/schemas/access.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Notice } from '../../components/basics.tsx'
-import { Checkbox, Input } from '../../components/fields.tsx'
+import { Input, Select } from '../../components/fields.tsx'
 import { actionsColumn, Filter, linkColumn, LoadedTable } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
 import { useSearchedList } from '../../state/search.ts'
@@ -60,7 +60,7 @@ function AddUser ({ existing }: { existing: readonly string[] }): VNode {
         <Input name='name' label='Name' required />
         <Input name='password' label='Password' type='password' autocomplete='new-password' required />
         {existing.includes(name) &&
-          <Notice tone='warning'>This user exists. Adding it again replaces its password.</Notice>}
+          <Notice tone='warning'>This user exists. To replace its password, choose “Password” in its row.</Notice>}
       </>}
   </Action>
 }
@@ -71,10 +71,14 @@ function ChangePassword ({ name }: { name: string }): VNode {
     submit='Change password'
     needs={onCluster('Alter')}
     call={({ password, disconnect }) =>
-      api('PUT /users/:name', { name, body: { password: password!, disconnect: disconnect !== undefined } })}
+      api('PUT /users/:name', { name, body: { password: password!, disconnect: disconnect === 'close' } })}
     done={() => `Changed the password of ${name}.`}>
     <Input name='password' label='New password' type='password' autocomplete='new-password' required />
-    <Checkbox name='disconnect' label="Close the user's open connections" />
+    <Select
+      name='disconnect'
+      label='Open connections'
+      required
+      options={[['', 'Choose…'], ['close', 'Close them, as after a leak'], ['keep', 'Keep them, as for a rotation']]} />
   </Action>
 }
 
@@ -88,6 +92,6 @@ function DeleteUser ({ name }: { name: string }): VNode {
     preview={() => api('GET /acls', { query: { principal: `User:${name}` } })}
     showPreview={({ items }) => <AclTable acls={items} empty={<p>The user has no ACLs.</p>} />}
     done={() => `Deleted ${name}.`}>
-    <p>The user can no longer log in. Its ACLs and quotas stay, and apply to a new user of this name.</p>
+    <p>The user loses its login and its grants. Its denials and quotas stay, and apply to a new user of this name.</p>
   </Action>
 }
