@@ -379,7 +379,7 @@ export const settings = {
     1,
     integer(1, 7),
     'Default number of replicas of a new topic. A cluster that has shrunk to two brokers defaults to 2. ' +
-      'An upgrade does not change the default',
+      'Unless this is set, the topics that got fewer than three grow with the cluster',
     { shownDefault: '3, or 1 with fewer brokers' }
   ),
   controllerVoters: setting(

@@ -3,7 +3,7 @@ import t from 'tap'
 import type { PartitionImage } from '../../src/actors/controller/messages.ts'
 import type { BrokerConfigs } from '../../src/config/replication-rates.ts'
 import type { NodeId, TopicId } from '../../src/base/ids.ts'
-import { ReplicationQuotas } from '../../src/broker/partitions/replication-quotas.ts'
+import { growthBytesPerSecond, ReplicationQuotas } from '../../src/broker/partitions/replication-quotas.ts'
 import { createBuckets, SharedBuckets } from '../../src/runtime/threads/shared-buckets.ts'
 import { MetadataCache } from '../../src/net/gateway/metadata-cache.ts'
 import type { Quota } from '../../src/replication/replica/catch-up/throttle.ts'
@@ -40,6 +40,17 @@ class Sender {
       topics: [{ id: topicId, name: 'a', config, partitions }],
       deleted: [],
       cluster: clusterImage(brokers, { self: 1 as NodeId, brokerConfigs })
+    })
+  }
+
+  /** Adds the brokers 2 and 3 to a partition that has one replica. */
+  grow (hasChosenReplicas: boolean): void {
+    const partitions = [{ ...partitionImage({ leader: 1, replicas: [1, 2, 3], isr: [1] }), adding: [2, 3] as NodeId[] }]
+    this.#metadata.change({
+      kind: 'metadata-changed',
+      topics: [{ id: topicId, name: 'a', config: {}, partitions, hasChosenReplicas }],
+      deleted: [],
+      cluster: clusterImage(brokers, { self: 1 as NodeId })
     })
   }
 
@@ -110,4 +121,16 @@ t.test('a higher rate pays off the debt of a lower one, and a pause saves only a
   sender.set({ 1: { [leaderRate]: '10000' } }, '*', '')
   sender.pause(86_400_000)
   t.equal(sender.send(), 102)
+})
+
+t.test('replicas that nobody chose are added at a limited rate', async t => {
+  const sender = new Sender()
+  sender.grow(true)
+  t.equal(sender.quota(), undefined)
+  sender.grow(false)
+  sender.quota()!.charge(growthBytesPerSecond)
+  sender.pause(900)
+  t.ok(sender.quota()!.isSpent())
+  sender.pause(200)
+  t.notOk(sender.quota()!.isSpent())
 })

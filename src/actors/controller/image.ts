@@ -26,14 +26,15 @@ export interface ImageSources {
 }
 
 export function topicImage (topic: TopicState, sources: ImageSources): TopicImage {
-  const { id, name, config, partitions, slots, slotRelease } = topic
+  const { id, name, config, partitions, slots, slotRelease, hasChosenReplicas } = topic
   return {
     id,
     name,
     config,
     partitions: partitions.map((assignment, partition) => partitionImage(topic, partition, assignment, sources)),
     ...slots === undefined ? {} : { slots },
-    ...slotRelease === undefined ? {} : { slotRelease }
+    ...slotRelease === undefined ? {} : { slotRelease },
+    ...hasChosenReplicas === undefined ? {} : { hasChosenReplicas }
   }
 }
 

@@ -48,6 +48,8 @@ export interface BrokerBeat extends Message {
   readonly ready: boolean
   /** The size of all partitions on the broker. */
   readonly bytes: number
+  /** The free space on its disk, or 0 if that is unknown. Version 0.7.0 omits and ignores it. */
+  readonly freeBytes?: number
 }
 
 /** The active controller tells the leader of these partitions to transfer each leadership to the replica `to`. */

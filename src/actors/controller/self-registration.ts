@@ -41,7 +41,8 @@ export class SelfRegistration {
   }
 
   beat (): BrokerBeat {
-    return { kind: 'broker-beat', leaving: this.leaving, ready: this.isReady, bytes: this.#options.usedBytes() }
+    const { usedBytes, disk: { freeBytes } } = this.#options
+    return { kind: 'broker-beat', leaving: this.leaving, ready: this.isReady, bytes: usedBytes(), freeBytes }
   }
 
   /**

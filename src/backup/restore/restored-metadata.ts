@@ -3,7 +3,8 @@ import {
   type Assignment,
   MetadataState,
   type MetadataTables,
-  targetOf
+  targetOf,
+  type TopicState
 } from '../../actors/controller/metadata/state.ts'
 import type { Manifest } from '../../backup/manifest.ts'
 import { sha256Of } from '../../storage/objects/objects.ts'
@@ -11,8 +12,9 @@ import { bytesOf } from '../../backup/manifest-objects.ts'
 import type { Founder } from '../../base/address.ts'
 import type { MemberId, TopicId } from '../../base/ids.ts'
 import { allBrokers, isThrottledReplicas } from '../../config/replication-rates.ts'
-import { internalConfig, internalReplicas, jobsTopic } from '../../protocol/domain/internal-topics.ts'
+import { internalConfig, internalReplicas, isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import { placeMissing } from '../../protocol/domain/placement/planner.ts'
+import { newLevel } from '../../protocol/domain/versions.ts'
 
 /**
  * Returns how many producer ids and job ids a restore skips, because programs may hold ids issued after the backup.
@@ -49,6 +51,9 @@ export function restoredMetadata (
   const defaults = saved.brokerConfigs?.[allBrokers]
   const topics = saved.topics.filter(({ id }) => !manifest.deletedIds?.includes(id))
   const assignments = placed(topics, founders)
+  // Nobody has chosen the lower number, so such a topic grows again with the cluster.
+  const losesReplicas = ({ partitions }: TopicState): boolean =>
+    saved.featureLevel >= newLevel && partitions.some(one => targetOf(one).length > founders.length)
   return {
     ...saved,
     brokers,
@@ -65,7 +70,8 @@ export function restoredMetadata (
       config: Object.fromEntries(
         Object.entries(topic.config).filter(([name, value]) => !isThrottledReplicas(name) || value === '*')
       ),
-      partitions: assignments[index]!
+      partitions: assignments[index]!,
+      ...!isInternal(topic) && losesReplicas(topic) && { hasChosenReplicas: false }
     }))
   }
 }

@@ -44,6 +44,12 @@ const ofCluster: readonly Exported[] = [
     "Whether a broker's default retention differs from the other brokers'"
   ],
   [
+    'lacking.topic',
+    'topic_partitions_lacking_replicas',
+    'topic',
+    'Partitions of a topic with fewer than three replicas that nobody is known to have chosen'
+  ],
+  [
     'exposed.topic',
     'topic_rack_exposed_partitions',
     'topic',

@@ -180,6 +180,20 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       check: above('behind.broker', 0),
       summary: (broker, count) => `Broker ${broker} has ${counted(count, 'replica')} out of sync`
     },
+    TooFewReplicas: {
+      severity: 'warning',
+      resource: 'topic',
+      reporter: 'controller',
+      condition:
+        'A topic has fewer than three replicas on three or more brokers, and nobody is known to have chosen that',
+      remedy:
+        'Unless "ringmq cluster status" shows that replicas are being added, check the free disk space, and run ' +
+        '"ringmq cluster rebalance --replicas 3 --execute". If the topic needs no more replicas, silence the alert.',
+      forMs,
+      promql: 'max by (job, topic) (ringmq_topic_partitions_lacking_replicas) > 0',
+      check: above('lacking.topic', 0),
+      summary: (topic, count) => `The loss of one broker would stop ${counted(count, 'partition')} of ${topic}`
+    },
     PartitionsDependOnRack: {
       severity: 'warning',
       resource: 'topic',

@@ -16,6 +16,7 @@ type RuleInput =
   'crashingActors' |
   'behind.broker' |
   'exposed.topic' |
+  'lacking.topic' |
   'isExposedVoter.broker' |
   'busiestRate.topic' |
   'deadLetters.topic' |

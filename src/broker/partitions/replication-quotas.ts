@@ -8,11 +8,14 @@ import { rateOf, type Side, throttledReplicasName } from '../../config/replicati
 import { listElements } from '../../config/setting-value.ts'
 import type { MemberId, NodeId, TopicId } from '../../base/ids.ts'
 import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
+import { safeReplicas } from '../../protocol/domain/placement/risks.ts'
 import type { Quota } from '../../replication/replica/catch-up/throttle.ts'
 import type { SharedBuckets } from '../../runtime/threads/shared-buckets.ts'
 
 /** The token bucket key for this broker's total rate as leader. The per-follower buckets use node ids, never 0. */
 const leaderBucket = 0
+/** The throttle for replicas that the controller adds by itself. It leaves most of a gigabit link to the clients. */
+export const growthBytesPerSecond = 50_000_000
 
 export class ReplicationQuotas {
   readonly #buckets: SharedBuckets
@@ -35,7 +38,7 @@ export class ReplicationQuotas {
     const configs = metadata?.cluster.brokerConfigs
     const topic = metadata?.byId(topicId)
     if (metadata === undefined || topic === undefined) return undefined
-    if (configs === undefined && !metadata.cluster.placement?.moveBytesPerSecond) return undefined
+    if (configs === undefined && !topic.partitions[partition]?.adding.length) return undefined
     const { self, brokers } = metadata.cluster
     const follower = brokers.find(broker => broker.member === member)?.nodeId ?? noNode
     const rateFor = (side: Side, nodeId: NodeId): number => {
@@ -81,10 +84,13 @@ export class ReplicationQuotas {
   }
 }
 
-/** Returns the throttle of a running rebalance, which applies to both ends of every move, or else Infinity. */
+/** Returns the throttle for both ends of a move: that of a running rebalance, that of a growth, or else Infinity. */
 function moveRate ({ cluster }: MetadataCache, topic: TopicImage, partition: number, follower: NodeId): number {
-  const rate = cluster.placement?.moveBytesPerSecond ?? 0
-  return rate > 0 && topic.partitions[partition]?.adding.includes(follower) === true ? rate : Infinity
+  const image = topic.partitions[partition]
+  if (image?.adding.includes(follower) !== true) return Infinity
+  const { replicas, removing } = image
+  const grows = topic.hasChosenReplicas === false && removing.length === 0 && replicas.length === safeReplicas
+  return cluster.placement?.moveBytesPerSecond || (grows ? growthBytesPerSecond : Infinity)
 }
 
 function allOf (quotas: readonly Quota[]): Quota {

@@ -9,6 +9,7 @@ import type { MemberId, TopicId } from '../../base/ids.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
 import { holdsDeadLetters } from '../../protocol/domain/dead-letters.ts'
 import { isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
+import { lacksReplicas, safeReplicas } from '../../protocol/domain/placement/risks.ts'
 import { type ThreadCounters, countersByThread, metrics } from '../../runtime/metrics/metrics.ts'
 import { residentBytes } from '../../runtime/metrics/resident-memory.ts'
 import { addTopicMetrics } from '../../runtime/metrics/topic-metrics.ts'
@@ -309,12 +310,26 @@ function sampleCluster (sample: Sample, { metadata }: Gateway, { clock, down }: 
     sample.set('isDown.broker', Number(fenced && nodeId !== cluster.self), name)
     sample.set('behind.broker', behind.get(nodeId) ?? 0, name)
   }
+  sampleReplicas(sample, metadata)
   sampleRacks(sample, metadata)
   sample.measured('hasOddRetention.broker')
   if (Iterator.from(metadata.topics()).some(({ config }) => isTiered(config))) {
     for (const { name } of withOddRetention(cluster.brokers)) sample.set('hasOddRetention.broker', 1, name)
   }
   sample.set('backupAge', (clock.wallMs() - (cluster.lastBackup?.createdMs ?? -Infinity)) / 1000)
+}
+
+/** A new replica counts only once it has arrived, so that a growth which never ends is reported too. */
+function sampleReplicas (sample: Sample, metadata: Gateway['metadata']): void {
+  const { brokers, placement } = metadata.cluster
+  sample.measured('lacking.topic')
+  if (brokers.length - (placement?.draining.length ?? 0) < safeReplicas) return
+  const replicasOf = (name: string): number | undefined => metadata.byName(name)?.partitions[0]?.replicas.length
+  for (const topic of metadata.topics()) {
+    const { length } = topic.partitions
+      .filter(({ replicas, adding }) => lacksReplicas(topic, replicas.length - adding.length, replicasOf))
+    if (length > 0 && !isInternal(topic)) sample.set('lacking.topic', length, topic.name)
+  }
 }
 
 function sampleRacks (sample: Sample, metadata: Gateway['metadata']): void {

@@ -59,6 +59,7 @@ export function addClusterCommands (program: Command): void {
     ))
   )
     .option('--to <brokers>', 'comma-separated broker ids or names; the first is the preferred leader')
+    .option('--replicas <n>', 'the number of these brokers; required if the partition has more replicas')
     .option('--cancel', 'cancel a reassignment in progress')
   namesBroker(add(
     'transfer-leader <topic> <partition>',

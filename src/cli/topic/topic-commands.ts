@@ -72,7 +72,8 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags, s
     replicas: given.has('replicas') ? config.replicas : byDefault
   })
   await suggesting(settings, settingNames, async () => {
-    await cluster.createTopic(topic, partitions, replicas, settings)
+    // Naming the default number of replicas would count as a choice, and keep them from growing with the cluster.
+    await cluster.createTopic(topic, partitions, given.has('replicas') || isReduced ? replicas : byDefault, settings)
   })
     .catch((error: unknown) => {
       if (error instanceof BrokerError && error.code === 'NOT_CONTROLLER') {

@@ -2,9 +2,9 @@
  * Compares a view of the cluster with what an operator has asked for. A partition that no longer moves need not have
  * arrived: its move may have been cancelled, replaced or dropped from the plan.
  */
-import { internalReplicas } from '../../protocol/domain/internal-topics.ts'
+import { safeReplicas } from '../../protocol/domain/placement/risks.ts'
 import { type InTopic, keyOf } from './cluster-admin.ts'
-import type { PartitionView, PlacementView } from './placement-view.ts'
+import type { PlacementView } from './placement-view.ts'
 
 /** Where a partition should end up. */
 export interface Goal extends InTopic {
@@ -38,16 +38,16 @@ export function runningIn ({ partitions }: PlacementView): Destination[] {
 export function outcomeOf (goal: Goal, view: PlacementView): Outcome {
   const now = view.partitions.get(keyOf(goal))
   if (now === undefined || now.topicId !== goal.topicId) return 'deleted'
-  if (now.planned !== undefined && meets(now.planned, goal, now)) return 'open'
-  if (!meets(now.target, goal, now)) return 'missed'
+  if (now.planned !== undefined && meets(now.planned, goal)) return 'open'
+  if (!meets(now.target, goal)) return 'missed'
   // A broker that loses its disk during a move starts again in a new folder, which the list of moves does not show.
   const isCopying = view.unlistedCount > 0 && goal.to.some(id => !goal.from.includes(id) && !now.inSync.includes(id))
   return now.isMoving || isCopying ? 'open' : 'arrived'
 }
 
-function meets (replicas: readonly number[], { from, to }: Goal, { internal }: PartitionView): boolean {
-  // The controller adds replicas to an internal topic by itself.
-  const sizeMax = internal ? Math.max(to.length, internalReplicas) : to.length
+function meets (replicas: readonly number[], { from, to }: Goal): boolean {
+  // The controller adds replicas by itself, but never those that an operator has taken away.
+  const sizeMax = to.length < from.length ? to.length : Math.max(to.length, safeReplicas)
   if (replicas.length > sizeMax || !to.every(id => replicas.includes(id))) return false
   // Data that has arrived stays arrived if an operator chooses another leader meanwhile.
   const onlyReorders = from.length === to.length && to.every(id => from.includes(id))

@@ -9,6 +9,7 @@ export const ruleNames = [
   'NoController',
   'OfflinePartitions',
   'UnderReplicated',
+  'TooFewReplicas',
   'PartitionsDependOnRack',
   'VotersDependOnRack',
   'QuarantinedPartitions',

@@ -154,7 +154,7 @@ export class BrokerNode {
       }),
       random: seededRandom(cluster.seed * 10_000 + cluster.incarnations++),
       defaultPartitions: 1,
-      defaultReplicas: 1,
+      defaultReplicas: cluster.choosesReplicas ? undefined : 1,
       controllerVoters: 3,
       partitionsMax: 1000,
       timing,

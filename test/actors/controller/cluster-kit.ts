@@ -21,6 +21,8 @@ export interface ClusterOptions {
   readonly seed?: number
   readonly change?: (id: number) => Parameters<typeof registration>[1]
   readonly compaction?: CompactionLimits
+  /** Leaves `default_replication_factor` unset. Otherwise it is 1. */
+  readonly choosesReplicas?: boolean
 }
 
 export class Cluster {
@@ -28,6 +30,7 @@ export class Cluster {
   readonly nodes: BrokerNode[] = []
   readonly alone: boolean
   readonly seed: number
+  readonly choosesReplicas: boolean
   now = 1000
   metadata: Configuration
   /** Whether a message between two brokers arrives. */
@@ -41,13 +44,20 @@ export class Cluster {
   resets = 0
 
   constructor (
-    { founders = 3, alone = false, seed = 1, change = () => ({}), compaction = { changesMax: 1000, overhead: 1000 } }:
-      ClusterOptions = {}
+    {
+      founders = 3,
+      alone = false,
+      seed = 1,
+      choosesReplicas = false,
+      change = () => ({}),
+      compaction = { changesMax: 1000, overhead: 1000 }
+    }: ClusterOptions = {}
   ) {
     this.compaction = compaction
     this.founders = foundersOf(founders)
     this.alone = alone
     this.seed = seed
+    this.choosesReplicas = choosesReplicas
     this.metadata = { voters: this.founders.map(({ member }) => member), outgoing: [], learners: [] }
     this.groups = new FakeGroups(this.nodes, work => this.later(work))
     for (let id = 1; id <= founders; id++) this.nodes.push(new BrokerNode(this, id, id, id, change(id)))

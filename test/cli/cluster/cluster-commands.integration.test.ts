@@ -346,10 +346,13 @@ t.test('move', async t => {
       [['0', '--to', '1,9'], 4, /no broker 9/],
       [['6', '--to', '1'], 4, /has partitions 0 to 5, not 6/],
       [['x', '--to', '1'], 2, /partition: "x" is not allowed/],
+      [['0', '--to', '1'], 2, /has \d replicas, and would keep only 1; .* --replicas 1/],
+      [['0', '--to', '1', '--replicas', '2'], 2, /--replicas must be the number of brokers that are named, 1/],
       [['0'], 2, /either --to BROKER,… or --cancel/],
       [['0', '--to', '1', '--cancel'], 2, /either --to/]
     ] as const
   ) t.match(await run('move', topic, ...args), { code, stderr }, args.join(' '))
+  t.match(await run('move', topic, '0', '--to', '1', '--replicas', '1'), { code: 0 })
   t.match(await run('move', 'nowhere', '0', '--to', '1'), { code: 4, stderr: /^ringmq: there is no topic nowhere/ })
 })
 

@@ -44,7 +44,7 @@ t.test('consumer groups, share groups, transactions and jobs do not stand in the
 
   for (const [index, staying] of [[2, 'b0,b1'], [1, 'b0']] as const) {
     for (const { name } of await client.admin().listTopics()) {
-      t.match(await run(`move ${name} 0 --to ${staying} --wait`), { code: 0 }, name)
+      t.match(await run(`move ${name} 0 --to ${staying} --replicas ${index} --wait`), { code: 0 }, name)
     }
     const { code, stdout, stderr } = await run(`drain b${index} --wait --wait-timeout 2m --json`)
     t.equal(code, 0, stderr)

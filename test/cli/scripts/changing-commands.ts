@@ -51,7 +51,7 @@ export const rows: readonly Row[] = [
   refused(7, 'cluster drain b0 --wait --wait-timeout 1m'),
   row('cluster drain b0 --undo'),
   row('cluster rebalance --execute --replicas 1 --throttle 10MB --wait --wait-timeout 1m'),
-  row('cluster move orders 1 --to b0 --wait --wait-timeout 1m'),
+  row('cluster move orders 1 --to b0 --replicas 1 --wait --wait-timeout 1m'),
   row('cluster transfer-leader orders 1 --to b0'),
   row('cluster defaults --set retention.ms=30d'),
   row('cluster log-level fatal --only ID', '@broker'),

@@ -85,6 +85,7 @@ t.test('partitions move, and a broker that is down leaves lists that say so', as
   const partitions = async (): Promise<any[]> => (await ok('GET /topics/secret')).partitions
   const last = (await ok('GET /brokers')).items.find(({ port }: any) => port === brokers.running.get(2)!.port).id
   const { partition } = (await partitions()).find(({ leader }) => leader !== last)
+  t.match((await api('PUT /moves/orders/0', { to: [last] })).json, { status: 400, detail: /would keep only 1/ })
   t.match(await ok(`PUT /moves/secret/${partition}`, { to: [last] }), { executed: true, moves: [{ to: [last] }] })
   await until(async () => (await ok('GET /moves')).total === 0 && (await partitions())[partition].leader === last)
   await brokers.stop(2)

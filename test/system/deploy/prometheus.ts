@@ -96,8 +96,8 @@ export async function testPrometheus (t: Test, global: object, pauseMs: number):
 
   const rules = async (): Promise<any[]> => (await get('rules')).groups[0].rules
   const selectors = (await rules()).flatMap(({ query }) => query.match(/ringmq_\w+(\{[^}]*\})?/g))
-    // These series exist only while something depends on one rack, or while the brokers' retentions differ.
-    .filter(selector => !/_rack_exposed|_retention_differs/.test(selector))
+    // These series exist only while something depends on one rack or broker, or while the brokers' retentions differ.
+    .filter(selector => !/_rack_exposed|_lacking_replicas|_retention_differs/.test(selector))
   t.same(await withoutData([...new Set<string>(selectors)]), [], 'the brokers have every series that a rule reads')
   const raises = async (alert: string): Promise<boolean> => {
     for (let round = 0; round < 240; round++, await sleep(pauseMs)) {

@@ -16,9 +16,10 @@ interface Session {
   /** Whether the broker has caught up with the metadata log and accepts requests. */
   ready: boolean
   bytes: number
+  freeBytes?: number | undefined
 }
 
-export type Beat = Pick<BrokerBeat, 'leaving' | 'ready' | 'bytes'>
+export type Beat = Pick<BrokerBeat, 'leaving' | 'ready' | 'bytes' | 'freeBytes'>
 
 export class Sessions {
   readonly #sessions = new Map<NodeId, Session>()
@@ -35,8 +36,8 @@ export class Sessions {
     }
   }
 
-  beat (nodeId: NodeId, { leaving, ready, bytes }: Beat, now: number): void {
-    this.#sessions.set(nodeId, { seenAt: now, wasHeard: true, down: false, leaving, ready, bytes })
+  beat (nodeId: NodeId, { leaving, ready, bytes, freeBytes }: Beat, now: number): void {
+    this.#sessions.set(nodeId, { seenAt: now, wasHeard: true, down: false, leaving, ready, bytes, freeBytes })
   }
 
   /**
@@ -73,6 +74,10 @@ export class Sessions {
 
   bytesOf (nodeId: NodeId): number {
     return this.#sessions.get(nodeId)?.bytes ?? 0
+  }
+
+  freeBytesOf (nodeId: NodeId): number {
+    return this.#sessions.get(nodeId)?.freeBytes ?? 0
   }
 
   /** Returns the milliseconds since the broker was last heard from, or -1 if this controller has never reached it. */

@@ -7,6 +7,7 @@ import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { NodeId, TopicId } from '../../../base/ids.ts'
 import { internalTopic, isInternal } from '../../../protocol/domain/internal-topics.ts'
 import { growthWarning, keyPartitionsSetting, pinnedPartitions } from '../../../protocol/domain/key-partitions.ts'
+import { newLevel } from '../../../protocol/domain/versions.ts'
 import { uuidHex } from '../../../base/prng.ts'
 import { topicNameProblem } from '../../../config/topic-config.ts'
 import { success } from '../outcome.ts'
@@ -92,7 +93,22 @@ function createTopic (topic: TopicRequest, context: TopicContext, draft: Draft):
   if (wrong !== undefined) return problem(ErrorCode.INVALID_CONFIG, wrong)
   const shortage = draft.reserve(name, assignments, Boolean(config[retrySourceKey]))
   if (shortage !== undefined) return shortage
-  return { kind: 'topic-created', name, id: uuidHex(random) as TopicId, partitions, replicas, config, assignments }
+  const id = uuidHex(random) as TopicId
+  const choice = state.featureLevel >= newLevel && choiceOf(topic, context, draft)
+  return { kind: 'topic-created', name, id, partitions, replicas, config, assignments, ...choice }
+}
+
+function choiceOf (
+  { replicas, assignments, config }: TopicRequest,
+  { defaultReplicas }: TopicContext,
+  draft: Draft
+): Pick<TopicCreated, 'hasChosenReplicas'> {
+  if (assignments?.length) return { hasChosenReplicas: true }
+  // A consumer copies the number of the original topic, whoever chose that.
+  if (config[retrySourceKey]) return { hasChosenReplicas: false }
+  if (defaultReplicas === undefined) return { hasChosenReplicas: replicas !== -1 }
+  // The command line asks for fewer replicas by itself if the brokers are too few for the configured default.
+  return defaultReplicas > draft.brokers ? {} : { hasChosenReplicas: true }
 }
 
 export function decideCreatePartitions (

@@ -126,6 +126,8 @@ export interface TopicImage {
   /** The partition of each slot (a hash bucket of message groups). Undefined until the first slot is assigned. */
   readonly slots?: SlotTable | undefined
   readonly slotRelease?: SlotRelease | undefined
+  /** Whether somebody chose the number of replicas. Omitted if that is unknown. */
+  readonly hasChosenReplicas?: boolean
 }
 
 /** The reply to {@link SubscribeMetadata}. */

@@ -47,6 +47,8 @@ export interface TopicCreated {
    * partitions.
    */
   readonly assignments?: readonly Members[]
+  /** Whether somebody chose the number of replicas. Omitted if that is unknown, as below feature level 19. */
+  readonly hasChosenReplicas?: boolean
 }
 
 export interface TopicDeleted {

@@ -22,8 +22,9 @@ type PackedTopic = readonly [
   config: TopicState['config'],
   configured: boolean,
   partitions: readonly PackedAssignment[],
-  slots?: SlotTable,
-  slotRelease?: SlotRelease
+  slots?: SlotTable | null,
+  slotRelease?: SlotRelease | null,
+  hasChosenReplicas?: boolean
 ]
 /**
  * `held` lists the partitions that may have files on the broker that stores the snapshot. For a partition that is no
@@ -45,15 +46,26 @@ export function unpackState (
   return { tables, held }
 }
 
-/** Encodes a topic for a snapshot. Unused slot fields are left out. */
-function packTopic ({ id, name, config, configured, partitions, slots, slotRelease }: TopicState): PackedTopic {
+/** Encodes a topic for a snapshot. Unused fields at the end are left out. */
+function packTopic (topic: TopicState): PackedTopic {
+  const { id, name, config, configured, partitions, slots, slotRelease, hasChosenReplicas } = topic
   const packed = [id, name, config, configured, partitions.map(pack)] as const
+  if (hasChosenReplicas !== undefined) return [...packed, slots ?? null, slotRelease ?? null, hasChosenReplicas]
   if (slots === undefined) return packed
   return slotRelease === undefined ? [...packed, slots] : [...packed, slots, slotRelease]
 }
 
-function unpackTopic ([id, name, config, configured, partitions, slots, slotRelease]: PackedTopic): TopicState {
-  return { id, name, config, configured, partitions: partitions.map(unpack), ...copySlots({ slots, slotRelease }) }
+function unpackTopic (packed: PackedTopic): TopicState {
+  const [id, name, config, configured, partitions, slots, slotRelease, hasChosenReplicas] = packed
+  return {
+    id,
+    name,
+    config,
+    configured,
+    partitions: partitions.map(unpack),
+    ...copySlots({ slots: slots ?? undefined, slotRelease: slotRelease ?? undefined }),
+    ...hasChosenReplicas !== undefined && { hasChosenReplicas }
+  }
 }
 
 function pack ({ initial, departed, replicas, adding, removing, origin, generation }: Assignment): PackedAssignment {

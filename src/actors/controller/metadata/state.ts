@@ -78,6 +78,8 @@ export interface TopicState {
   /** The partition of each slot (a hash bucket of message groups). Undefined until the first slot is assigned. */
   slots?: SlotTable | undefined
   slotRelease?: SlotRelease | undefined
+  /** Whether somebody chose the number of replicas. If not, they grow to three. Undefined if that is unknown. */
+  hasChosenReplicas?: boolean | undefined
 }
 
 export interface BrokerState extends BrokerRegistration {
@@ -461,9 +463,10 @@ export class MetadataState {
     }
   }
 
-  #create ({ name, id, config, partitions, assignments }: TopicCreated): Change {
+  #create ({ name, id, config, partitions, assignments, hasChosenReplicas }: TopicCreated): Change {
     assert(!this.#idByName.has(name), 'a topic is created once')
     const topic: TopicState = { id, name, config, configured: false, partitions: [] }
+    if (hasChosenReplicas !== undefined) topic.hasChosenReplicas = hasChosenReplicas
     this.topics.set(id, topic)
     this.#idByName.set(name, id)
     for (let partition = 0; partition < partitions; partition++) {
@@ -572,7 +575,18 @@ export class MetadataState {
     this.#count(assignment, 1)
     topic.partitions[partition] = assignment
     this.#noteMoving(id, partition, origin !== undefined)
+    this.#noteChoice(topic, before, targetOf(assignment).length)
     return { topic, partitions: [partition] }
+  }
+
+  /**
+   * Only an operator changes a partition to fewer than three replicas, and that must last. A growth that is taken back
+   * does not start again either, but it is no choice, so the alert remains.
+   */
+  #noteChoice (topic: TopicState, before: Assignment, replicas: number): void {
+    if (this.featureLevel < newLevel || replicas >= safeReplicas || replicas === targetOf(before).length) return
+    if (replicas !== before.origin?.length) topic.hasChosenReplicas = true
+    else if (topic.hasChosenReplicas === false) topic.hasChosenReplicas = undefined
   }
 
   #noteMoving (id: TopicId, partition: number, moves: boolean): void {

@@ -229,7 +229,11 @@ export const movePartition = endpoint({
   summary: 'Move a partition to other brokers, or preview that',
   right: 'Alter on the cluster, and Describe on the topic',
   params: ofPartition,
-  body: v.strictObject({ to: v.pipe(v.array(int32()), v.minLength(1), v.maxLength(100)), dryRun }),
+  body: v.strictObject({
+    to: v.pipe(v.array(int32()), v.minLength(1), v.maxLength(100)),
+    replicas: v.optional(doc(int32(), 'The number of brokers in `to`. Required if the partition has more replicas.')),
+    dryRun
+  }),
   response: plan
 })
 

@@ -1,4 +1,5 @@
 /** Finds what one failure would stop although the cluster has the racks or brokers to prevent it. */
+import { parseRetrySource, retrySourceKey } from '../dead-letters.ts'
 import { type RackedBroker, Racks } from './racks.ts'
 
 /** A partition that loses its majority with one rack. */
@@ -22,6 +23,20 @@ export interface PlacementRisks {
 
 /** The least number of replicas that keeps a majority when one is lost. */
 export const safeReplicas = 3
+
+/**
+ * Whether a partition of this topic has too few replicas, and nobody is known to have chosen that. A retry or
+ * dead-letter topic needs no more than its original topic has.
+ */
+export function lacksReplicas (
+  topic: { readonly config: Readonly<Record<string, string>>, readonly hasChosenReplicas?: boolean | undefined },
+  replicas: number,
+  replicasOf: (topic: string) => number | undefined
+): boolean {
+  if (replicas >= safeReplicas || topic.hasChosenReplicas === true) return false
+  const source = parseRetrySource(topic.config[retrySourceKey] ?? '')
+  return ((source && replicasOf(source.topic)) ?? safeReplicas) >= safeReplicas
+}
 
 export function placementRisks (
   brokers: readonly RackedBroker[],

@@ -189,8 +189,12 @@ export function EditSetting ({ topic, setting }: { topic: string, setting: Setti
 export function MovePartition (
   { topic, partition: { partition, replicas } }: { topic: string, partition: Partition }
 ): VNode {
-  const call = ({ to }: Values, dryRun?: true) =>
-    api('PUT /moves/:topic/:partition', { topic, partition, body: { to: to!.match(/\d+/g)!.map(Number), dryRun } })
+  const call = ({ to, count }: Values, dryRun?: true) =>
+    api('PUT /moves/:topic/:partition', {
+      topic,
+      partition,
+      body: { to: to!.match(/\d+/g)!.map(Number), replicas: numberOf(count), dryRun }
+    })
   return <Action
     title={`Move partition ${partition} of ${topic}`}
     submit='Move'
@@ -209,6 +213,7 @@ export function MovePartition (
       required
       pattern=' *\d+([ ,]+\d+)* *'
       hint='Their ids, with the preferred leader first.' />
+    <Input name='count' label='Replicas' type='number' min={1} hint='Needed only to lower their number.' />
   </Action>
 }
 
