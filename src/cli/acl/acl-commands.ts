@@ -25,7 +25,7 @@ import {
   resourceOf,
   type WholeAcl
 } from './acl-flags.ts'
-import { overlappingIds, type Pattern, sharedAcls } from './roles.ts'
+import { allTubes, overlappingIds, type Pattern, sharedAcls } from './roles.ts'
 
 export async function grant ({ cluster }: Session, flags: AclFlags): Promise<void> {
   const principal = requirePrincipal(flags)
@@ -68,6 +68,13 @@ export async function revoke ({ cluster, config }: Session, flags: AclFlags): Pr
       `note: ${acl.operation} on ${resourceAsText(acl)} stays, because another role of the user may need it; ` +
         `to remove it: ${commandLine(`acl revoke ${flagsOf(acl)}`, config)}`
     )
+  }
+  // The upgrade to feature level 19 has made two ACLs of each that was granted on all topics.
+  const forTubes = removed.filter(acl => acl.resourceType === 'Topic' && acl.resourceName === wildcard)
+    .map(acl => keyOf({ ...acl, ...allTubes }))
+  for (const acl of held.filter(acl => forTubes.includes(keyOf(acl)) && !removed.includes(acl))) {
+    const command = commandLine(`acl revoke ${flagsOf(acl)}`, config)
+    printNote(`note: ${acl.operation} on all tubes is an ACL of its own, and stays; to remove it: ${command}`)
   }
   if (removed.length > 0) return
   const command = commandLine(`acl list --user ${shellWord(flags.user!)}`, config)

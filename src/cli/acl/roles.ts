@@ -67,7 +67,7 @@ export const patternOf = (resourceType: Acl['resourceType'], name: string): Patt
     ? { resourceType, resourceName: name.slice(0, -1), patternType: 'prefixed' }
     : literal(resourceType, name)
 
-const allTubes = patternOf('Topic', tubeResource(wildcard))
+export const allTubes = patternOf('Topic', tubeResource(wildcard))
 
 /** Returns the prefix pattern that covers all transactional ids that the SDK generates for a group or a user. */
 const generatedIds = (owner: string): Pattern => patternOf('TransactionalId', generatedIdPrefix(owner) + wildcard)

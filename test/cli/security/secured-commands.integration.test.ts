@@ -139,6 +139,16 @@ t.test('a role allows its work until it is revoked, and why says so', async t =>
   t.strictSame(await json('acl list --user shop'), [])
 })
 
+t.test('all topics include no tube, and a revocation names the tubes that stay', async t => {
+  const reads = '--user analyst --operation Read'
+  await succeed(`acl grant ${reads} --topic *`)
+  t.equal((await run(`acl why ${reads} --tube payouts`)).code, 9)
+  t.strictSame(await json('acl list --user analyst --tube payouts'), [])
+  await succeed(`acl grant ${reads} --tube *`)
+  t.match(await run(`acl revoke ${reads} --topic *`), { code: 0, stderr: /all tubes .* stays.* --tube '\*'/ })
+  await succeed('acl revoke --user analyst --all')
+})
+
 t.test('why notes a missing topic that the user may not create', async t => {
   await succeed('acl grant --user team --operation Write --topic ord* --tube mail')
   const why = 'acl why --user team --operation Write'
