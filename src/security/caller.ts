@@ -1,5 +1,8 @@
 /** Identifies a client for authorization, quotas and the audit log. */
 import type { SaslMechanism } from './sasl/mechanisms.ts'
+import { anonymousPrincipal } from './sasl/user-names.ts'
+
+export * from './sasl/user-names.ts'
 
 /**
  * How a client got its principal: by SASL (HTTP Basic counts as PLAIN, and Bearer as OAUTHBEARER), by its certificate,
@@ -26,14 +29,6 @@ export interface Caller extends Origin {
   readonly mechanism: LoginMechanism
 }
 
-/** The built-in administrator, whose password hashes are in the security folder instead of the cluster metadata. */
-export const adminUser = 'admin'
-export const principalOf = (name: string): string => `User:${name}`
-export const adminPrincipal = principalOf(adminUser)
-export const anonymousPrincipal = principalOf('ANONYMOUS')
-
-const userNameLengthMax = 255
-
 export function callerOf ({ host, listener, isTls }: Origin, principal: string, mechanism: LoginMechanism): Caller {
   return { principal, mechanism, host, listener, isTls }
 }
@@ -47,15 +42,4 @@ export function hostOf (remote: string): string {
 
 export function originOf (connection: { remote: string, channel: { isTls: boolean } }, listener: string): Origin {
   return { host: hostOf(connection.remote), listener, isTls: connection.channel.isTls }
-}
-
-/**
- * Returns why a local user cannot have this name, or undefined if it can. The principals of tokens contain `:` and
- * those of certificates `=`, so that no two kinds of login can yield the same principal.
- */
-export function userNameProblem (name: string): string | undefined {
-  if (name === '' || name.length > userNameLengthMax) return `a user name has 1 to ${userNameLengthMax} characters`
-  if (/[:=*\p{Cc}]/u.test(name)) return 'a user name cannot contain ":", "=", "*" or control characters'
-  if (name === adminUser || principalOf(name) === anonymousPrincipal) return `the user name ${name} is reserved`
-  return undefined
 }

@@ -10,9 +10,9 @@ import { deleteAcls } from '../../protocol/apis/delete-acls.ts'
 import { describeAcls } from '../../protocol/apis/describe-acls.ts'
 import { describeClientQuotas } from '../../protocol/apis/describe-client-quotas.ts'
 import { describeUserScramCredentials } from '../../protocol/apis/describe-user-scram-credentials.ts'
-import { principalOf, userNameProblem } from '../../security/caller.ts'
 import { type ScramMechanism, scramMechanisms } from '../../security/sasl/mechanisms.ts'
 import { iterationsMax, iterationsMin, randomSalt, saltPassword } from '../../security/sasl/scram-keys.ts'
+import { principalOf, userNameProblem } from '../../security/sasl/user-names.ts'
 import { requireKnownOptions, requireObject } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { isRetriable, retrying } from '../deadlines.ts'
@@ -124,19 +124,25 @@ export class SecurityAdmin {
    */
   async deleteUser (name: string, caller = principalOf(this.#cluster.username ?? '')): Promise<void> {
     requireUser(name)
-    if ((await this.#userNames())?.includes(name) === false) {
-      throw new BrokerError(ErrorCode.RESOURCE_NOT_FOUND, `there is no user ${shown(name)}`)
-    }
+    const exists = (await this.#userNames())?.includes(name)
+    if (exists === false) throw new BrokerError(ErrorCode.RESOURCE_NOT_FOUND, `there is no user ${shown(name)}`)
     const principal = principalOf(name)
     // It would lose the right to finish the deletion.
-    if (principal === caller) throw new RingMQError('INVALID_ARGUMENT', 'a user cannot delete itself; log in as another')
-    await this.#request(deleteAcls, 3, { filters: [encodeFilter({ principal, permission: 'allow' })] }, {
-      needs: { cluster: 'Alter' },
-      // Kafka may have users without ACLs.
-      results: ({ results }) =>
-        results.flatMap(result => [result, ...result.matchingAcls])
-          .filter(({ errorCode }) => errorCode !== ErrorCode.SECURITY_DISABLED)
-    })
+    if (exists && principal === caller) {
+      throw new RingMQError('INVALID_ARGUMENT', 'a user cannot delete itself; log in as another')
+    }
+    await this.#request(
+      deleteAcls,
+      3,
+      { filters: [encodeFilter({ principal, permission: 'allow' })] },
+      {
+        needs: { cluster: 'Alter' },
+        // Kafka may have users without ACLs.
+        results: ({ results }) =>
+          results.flatMap(result => [result, ...result.matchingAcls])
+            .filter(({ errorCode }) => errorCode !== ErrorCode.SECURITY_DISABLED)
+      }
+    )
     for (const mechanism of scramMechanisms) await this.#deleteCredential(name, mechanism)
   }
 
