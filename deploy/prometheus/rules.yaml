@@ -88,6 +88,15 @@ groups:
         annotations:
           summary: A broker has replicas that are out of sync
           description: Check the broker's disk and network, and the replication throttle.
+      - alert: RingMQTooFewReplicas
+        expr: max by (job, topic) (ringmq_topic_partitions_lacking_replicas) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A topic has fewer than three replicas on three or more brokers, and nobody is known to have chosen that
+          description: Unless "ringmq cluster status" shows that replicas are being added, check the free disk space, and run
+            "ringmq cluster rebalance --replicas 3 --execute". If the topic needs no more replicas, silence the alert.
       - alert: RingMQPartitionsDependOnRack
         expr: max by (job, topic) (ringmq_topic_rack_exposed_partitions) > 0
         for: 1m
