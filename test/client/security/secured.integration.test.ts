@@ -213,8 +213,10 @@ t.test('worker: puts and runs jobs of its tube, and reports a revoked right unti
 
 t.test("a deleted user's consumer and producer fail with the reason", async t => {
   await stage.addTopic('news', ['1'])
-  const client = await stage.as(t, 'leaver', 'consumer', { topic: ['news'], group: ['readers'] })
-  await stage.grant('leaver', 'producer', { topic: ['news'] })
+  const client = await stage.as(t, 'leaver', 'producer', { topic: ['news'] })
+  // The user's own grants go before its login, so the consumer could meet a denial first.
+  await stage.grant('*', 'consumer', { topic: ['news'], group: ['readers'] })
+  t.teardown(async () => await stage.revoke('*'))
   await client.producer().send({ topic: 'news', value: '2' })
   let isReading = false
   const stopped = client.consumer({ group: 'readers', topics: ['news'], retries: 0, onError: () => {} }).run(() => {
