@@ -320,7 +320,7 @@ function sampleCluster (sample: Sample, { metadata }: Gateway, { clock, down }: 
 }
 
 /** A new replica counts only once it has arrived, so that a growth which never ends is reported too. */
-function sampleReplicas (sample: Sample, metadata: Gateway['metadata']): void {
+export function sampleReplicas (sample: Sample, metadata: Gateway['metadata']): void {
   const { brokers, placement } = metadata.cluster
   sample.measured('lacking.topic')
   if (brokers.length - (placement?.draining.length ?? 0) < safeReplicas) return
