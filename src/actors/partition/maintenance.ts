@@ -220,8 +220,7 @@ export class Maintenance {
     }
     if (this.#isScheduled) return
     const isWaiting = log.needsMaintenance || this.#deletions.isWaiting || this.#canSaveSnapshot() ||
-      this.#isDeletedUnsaved() || this.#mayFreeArchived() || this.#options.tableMemory?.wantsRoll(log) === true ||
-      log.hasUnsavedSpans
+      this.#isDeletedUnsaved() || this.#mayFreeArchived() || this.#options.tableMemory?.wantsRoll(log) === true
     if (this.#written || isWaiting || this.#pending.needsMaintenance || this.#compaction.isPreparing) {
       this.#schedule(out, now)
     }

@@ -3,6 +3,7 @@ import type { TableMemory } from './table-memory.ts'
 import type { CheckpointThrottle } from './checkpoint-throttle.ts'
 import type { Effect } from '../../base/effect.ts'
 import type { ActorId, Offset, PartitionIndex, ThreadIndex, TopicId } from '../../base/ids.ts'
+import type { MovedSpans } from '../../storage/log/recent-spans.ts'
 import type { ProducerStates } from '../../storage/log/recovery/state-snapshots.ts'
 import type { RaftHandover } from '../../replication/raft/options.ts'
 import type { PartitionAssigned, PlacementMessage } from '../../replication/replica/placement-messages.ts'
@@ -56,6 +57,8 @@ export interface PartitionHandover {
   readonly shares: MovedShares | undefined
   /** The log would otherwise forget it, and each backup would have to read the last batch. */
   readonly lastCrc: number
+  /** Without them, the next read of a backlog would check it again. */
+  readonly spans: MovedSpans | undefined
   readonly holds: ReadonlyMap<number, Hold> | undefined
   /** See {@link ReplicaLifecycle.exportState}. */
   readonly ofThread: unknown

@@ -3,7 +3,6 @@
  * limits what they need beyond their entries, since that growth has no request which could be refused.
  */
 import type { Log } from '../../storage/log/log.ts'
-import { savedSpansMax } from '../../storage/log/recovery/saved-spans.ts'
 import type { PendingStore } from '../../storage/pending/store.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 import type { PartitionState } from './partition-state.ts'
@@ -24,6 +23,8 @@ export const leaderKeyBytes = 320
 export const dueMessageBytes = 128
 /** The outcomes of messages that a thread of a full broker keeps. */
 export const fullOutcomesMax = 524_288
+/** The visible spans that a log of a full broker keeps. */
+export const fullSpansMax = 80
 const [outcomeBytes, dedupEntryBytes] = [24, 40]
 /** The snapshot of a smaller state never waits. */
 const throttledBytesMin = 64 * 1024
@@ -102,7 +103,7 @@ export class TableMemory {
     let count = 0
     for (const { state: { producers, dedup }, store, leads, log } of this.#tables()) {
       count++
-      if (isFull) log?.spans.shrink(savedSpansMax)
+      if (isFull) log?.spans.shrink(fullSpansMax)
       spanBytes += log?.spans.memoryBytes ?? 0
       bytes.partitions += log?.indexBytes ?? 0
       this.producerCount += producers.size

@@ -68,6 +68,7 @@ const reasons: Readonly<Record<number, string>> = {
   [ErrorCode.CONCURRENT_TRANSACTIONS]: 'has just paused transactions for another cut',
   [ErrorCode.REQUEST_TIMED_OUT]: 'did not finish in time',
   [ErrorCode.KAFKA_STORAGE_ERROR]: 'cannot read its log',
+  [ErrorCode.CORRUPT_MESSAGE]: 'has a damaged batch',
   [ErrorCode.OFFSET_NOT_AVAILABLE]: 'does not find the batch in its files'
 }
 

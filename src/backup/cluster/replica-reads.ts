@@ -47,7 +47,7 @@ export class ReplicaReads {
       } catch (error) {
         if (!(error instanceof Unavailable)) throw error
         // A file that compaction has just replaced fails once. One that is unreadable or missing fails again.
-        if (isRetry && isFileError(error)) this.suspect()
+        if (isDamage(error) || (isRetry && isFileError(error))) this.suspect()
         await this.#brokers.tryRefresh()
         this.#brokers.locate(this.#located)
         const advice = main < 0 || error.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER ? `; ${leaderlessAdvice}` : ''
@@ -77,11 +77,11 @@ export class ReplicaReads {
         this.#lastServer = broker
         return { ...response, data: response.data.subarray(0, intact.bytes) }
       } catch (error) {
-        if (!(error instanceof Unavailable) || (broker === main && !isFileError(error))) throw error
+        if (!(error instanceof Unavailable) || (broker === main && !isFileError(error) && !isDamage(error))) throw error
         // This broker has no replica.
         if (error.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER) continue
-        troubles.push(error.message)
-        mayPass = true
+        troubles.push(isDamage(error) ? `${error.message} at offset ${range.offset}` : error.message)
+        mayPass ||= !isDamage(error)
       }
     }
     const archived = await this.#readArchive(main, range).catch(unlessUnreadable)
@@ -132,6 +132,8 @@ export class ReplicaReads {
     return await this.#brokers.request(broker, backupRead, { cutId, topicId, partition, knowsArchive: true, ...range })
   }
 }
+
+const isDamage = ({ errorCode }: Unavailable): boolean => errorCode === ErrorCode.CORRUPT_MESSAGE
 
 const isFileError = ({ errorCode }: Unavailable): boolean =>
   errorCode === ErrorCode.KAFKA_STORAGE_ERROR || errorCode === ErrorCode.OFFSET_NOT_AVAILABLE

@@ -87,6 +87,8 @@ export interface FetchedPartition {
   readonly readReplica: number
   /** If the log contradicts the fetch's leader epoch, the end of the last epoch that both may share. Otherwise -1. */
   readonly sharedEnd: number
+  /** With CORRUPT_MESSAGE, the offset after the damaged batch, or -1. */
+  readonly damagedEnd: number
 }
 
 export interface FetchLimits {
@@ -172,6 +174,7 @@ export function fetchedPartition (
     records: records ?? noRecords,
     readableEnd: isolation === 'read-committed' ? lastStableOffset : highWatermark,
     readReplica: fetched.preferredReadReplica,
-    sharedEnd
+    sharedEnd,
+    damagedEnd: fetched.damagedEnd
   }
 }

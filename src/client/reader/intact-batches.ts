@@ -1,6 +1,6 @@
 /**
- * Checks received record batches. Brokers send stored batches without reading their records, so only the client can
- * notice that a disk has changed one. Nothing in a batch, not even its header, may be used before this check.
+ * Checks received record batches. The network may have changed them, and brokers send recent batches without reading
+ * them. Nothing in a batch, not even its header, may be used before this check.
  */
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import {
@@ -15,6 +15,7 @@ import {
   setInt32,
   validateStoredBatch
 } from '../../protocol/record/record-batch.ts'
+import type { FetchedPartition } from '../cluster/wire.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { noEpoch } from './fetched-epochs.ts'
@@ -68,6 +69,21 @@ export function requireIntact (partition: AssignedPartition, bytes: Uint8Array, 
   const intact = intactBatches(bytes, offset)
   if (intact.damage !== undefined && intact.end === offset) throw corruptBatch(partition, intact.damage)
   return intact
+}
+
+/** Returns the damaged batch at `offset` that the broker has refused to send, if the response says so. */
+export function refusedBatch ({ errorCode, damagedEnd }: FetchedPartition, offset: number): DamagedBatch | undefined {
+  if (errorCode !== ErrorCode.CORRUPT_MESSAGE) return undefined
+  return damagedEnd > offset
+    ? { first: offset, last: damagedEnd - 1, reason: "it is damaged on the broker's disk" }
+    : { first: offset, last: offset, reason: "it is damaged on the broker's disk, and may reach further" }
+}
+
+/** @throws BrokerError  CORRUPT_MESSAGE if the broker has refused to send the batch at `offset` */
+export function requireServed (fetched: FetchedPartition, offset: number): FetchedPartition {
+  const refused = refusedBatch(fetched, offset)
+  if (refused !== undefined) throw corruptBatch(fetched, refused)
+  return fetched
 }
 
 /** Checks batches that the broker has selected or built, which are never truncated. */

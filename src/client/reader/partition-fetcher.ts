@@ -25,7 +25,7 @@ import { ConnectionError } from '../errors/connection-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { type DamagedBatch, messagesIn, type ReceivedMessage } from './fetched-messages.ts'
-import { corruptBatch, intactBatches } from './intact-batches.ts'
+import { corruptBatch, intactBatches, refusedBatch } from './intact-batches.ts'
 import { FetchedEpochs, noEpoch } from './fetched-epochs.ts'
 import { FetchSession } from './fetch-session.ts'
 import { FollowerReads } from './follower-reads.ts'
@@ -583,13 +583,15 @@ export class PartitionFetcher {
 
   #take (
     source: Source,
-    { errorCode, records, readableEnd, sharedEnd }: FetchedPartition,
+    fetched: FetchedPartition,
     sentAtMs: number,
     hasEnded: boolean
   ): void {
+    const { errorCode, records, readableEnd, sharedEnd } = fetched
     const offset = source.next!
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#handleRejection(source, offset, sharedEnd)
-    if (errorCode !== ErrorCode.NONE) {
+    const refused = refusedBatch(fetched, offset)
+    if (errorCode !== ErrorCode.NONE && refused === undefined) {
       const reason = errorCode === ErrorCode.KAFKA_STORAGE_ERROR
         ? unreadable(source, offset, source.broker?.node)
         : null
@@ -597,7 +599,10 @@ export class PartitionFetcher {
       if (!error.canRetry) throw error
       return this.#detach(source, error)
     }
-    const { bytes: intact, end: intactEnd, newestMs, epoch, epochStart, damage } = intactBatches(records, offset)
+    const { bytes: intact, end: intactEnd, newestMs, epoch, epochStart, damage = refused } = intactBatches(
+      records,
+      offset
+    )
     const end = hasEnded ? source.end : intactEnd
     if (damage !== undefined && end < source.end && this.#meetDamage(source, damage, end === offset)) return
     const { atEndMs } = source
@@ -635,7 +640,7 @@ export class PartitionFetcher {
   }
 
   /**
-   * A broker checks a batch that is fetched again and again, and then lets a replica with an intact copy lead. So with
+   * A broker with a damaged batch lets a replica with an intact copy lead, which may have to start first. So with
    * several replicas, the fetches go on until the timeout.
    * @param isFirst  whether nothing intact precedes the damage
    * @returns whether the leader will be looked up again

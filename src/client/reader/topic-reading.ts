@@ -13,7 +13,7 @@ import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
 import { outlastOutage } from '../consumer/failure-policy.ts'
 import { untilAborted } from '../timers.ts'
 import { messagesIn } from './fetched-messages.ts'
-import { requireIntact } from './intact-batches.ts'
+import { requireIntact, requireServed } from './intact-batches.ts'
 import { FetchedEpochs } from './fetched-epochs.ts'
 import { findOffsets, type Place } from './find-offsets.ts'
 import type { Isolation } from '../cluster/isolation.ts'
@@ -328,12 +328,8 @@ export class TopicReading {
     this.#admission.enter(0)
     try {
       const fetched = await this.#router.requestLeader(topic, partition, true, async connection => {
-        const { errorCode, records, readableEnd } = await fetchPartition(
-          connection,
-          topic,
-          { partition, offset },
-          limits
-        )
+        const response = await fetchPartition(connection, topic, { partition, offset }, limits)
+        const { errorCode, records, readableEnd } = requireServed(response, offset)
         if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) throw offsetGone({ topic, partition }, offset)
         const reason = errorCode === ErrorCode.KAFKA_STORAGE_ERROR
           ? unreadable(

@@ -66,6 +66,9 @@ export class FetchPart implements Subscriber {
 
   errorCode: number = ErrorCode.NONE
   plan: Fetched['plan'] = null
+  lacksCopy = false
+  /** With CORRUPT_MESSAGE, the offset after the damaged batch, if it is known. */
+  damagedEnd = -1
   isDownloading = false
   diverging: NonNullable<Fetched['diverging']> | null = null
   /** The replica that the client should read from instead, or {@link noNode} to stay here. */
@@ -103,6 +106,7 @@ export class FetchPart implements Subscriber {
     this.errorCode = ErrorCode.NONE
     this.plan = this.diverging = null
     this.isDownloading = false
+    this.damagedEnd = -1
     this.readReplica = noNode
     this.plannedBytes = 0
     this.lease = this.passed = this.marker = undefined

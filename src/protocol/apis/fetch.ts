@@ -88,7 +88,9 @@ export const fetch = defineApi({
           firstOffset: int64()
         }).nullable(),
         preferredReadReplica: int32().since(11).or(-1),
-        records: byteString().nullable()
+        records: byteString().nullable(),
+        /** RingMQ's own: with CORRUPT_MESSAGE, the offset after the damaged batch, if it is known. */
+        damagedEnd: int64().since(12).or(-1).tagged(10000)
       })
     }),
     nodeEndpoints: leaderEndpoints.since(16).tagged(0)

@@ -58,6 +58,12 @@ export class LeaderEpochs {
     return this.#floor(offset)?.term
   }
 
+  /** Returns up to `count` entries, beginning with the term of `offset`. */
+  from (offset: Offset, count: number): LeaderEpoch[] {
+    const first = Math.max(0, this.#entries.findLastIndex(({ start }) => start <= offset))
+    return this.#entries.slice(first, first + count)
+  }
+
   /**
    * Returns the result for OffsetForLeaderEpoch: the largest known term at or below `term`, and the first offset after
    * it.

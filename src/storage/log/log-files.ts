@@ -177,7 +177,6 @@ export class LogFiles {
       logStartOffset,
       visible: { start: visibleStart, end: this.visibility.runs.visibleEnd(this.highWatermark) },
       longestRun: this.visibility.runs.longest(logStartOffset),
-      spans: this.visibility.spansToSave(logStartOffset, this.synced),
       ordered: this.flush === 'always' && !this.leavingAlways && (this.isSynced || this.dirtyMarker !== undefined),
       maxTimestamp: segment.maxTimestamp!,
       maxTimestampOffset: segment.maxTimestampOffset,
@@ -196,8 +195,7 @@ export class LogFiles {
   get hasChanges (): boolean {
     const { saved } = this.#checkpoints
     return saved?.written.offset !== this.written.offset || saved.durable.offset !== this.synced.offset ||
-      saved.highWatermark !== this.highWatermark || saved.logStartOffset !== this.#startSaved ||
-      this.visibility.hasUnsavedSpans
+      saved.highWatermark !== this.highWatermark || saved.logStartOffset !== this.#startSaved
   }
 
   /** Whether {@link checkpoint} would only overwrite an open file. */
@@ -210,12 +208,10 @@ export class LogFiles {
   checkpointNow (): void {
     this.deferred?.flush()
     if (this.deferred?.hasFailed === true) return
-    this.visibility.hasUnsavedSpans = false
     this.#checkpoints.saveNow(this.state())
   }
 
   async checkpoint (states: ProducerStates | undefined, borrowing = this.#disk): Promise<void> {
-    this.visibility.hasUnsavedSpans = false
     if (states !== undefined) await this.#saveSnapshot(states, borrowing)
     const segment = this.writing
     const { indexEntries } = this.state()
@@ -462,10 +458,9 @@ export class LogFiles {
     const end: LogPoint = { offset, segmentBase: segment.base, segmentSize: position }
     const state = this.state()
     const durable = state.durable.offset < offset ? state.durable : end
-    const spans = this.visibility.spansToSave(state.logStartOffset, durable)
     this.#isCutting = true
     // Save the checkpoint first, because it must never claim more than the files hold.
-    const lowered = { ...state, durable, written: end, indexEntries: -1, spans }
+    const lowered = { ...state, durable, written: end, indexEntries: -1 }
     try {
       await this.#checkpoints.save(lowered, this.epochs, true, true)
     } catch (error) {

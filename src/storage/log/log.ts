@@ -359,6 +359,7 @@ export class Log extends ReadableLog {
     if (this.rejection === 'broken') return
     const files = this.#files
     this.#hasUnloggedFailed = false
+    this.spans.expire()
     this.#start.retry(this.#writer.canSave, out)
     this.#writer.maybeClearDirty(out)
     if (files.leavingAlways && files.dirtyMarker === undefined && this.#writer.canSave && !this.#jobs.has('relax')) {

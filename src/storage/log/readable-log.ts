@@ -10,9 +10,14 @@ import type { LogFiles } from './log-files.ts'
 import { findFirstMessage, type FirstMessage } from './reading/first-message.ts'
 import { planRead, type ReadPlan } from './reading/read-plan.ts'
 import type { SeenSpans } from './reading/seen-spans.ts'
+import type { RecentSpans } from './recent-spans.ts'
 import type { Segment } from './segments/segment.ts'
 import { planTimestampSearch, type TimestampPlan } from './reading/timestamp-search.ts'
-import type { VisibleSpans } from './visible-spans.ts'
+import { VisibleSpans } from './visible-spans.ts'
+
+/** A plan ends before further terms, so that it stays small. */
+const plannedTermsMax = 32
+const noSpans = new VisibleSpans()
 
 export abstract class ReadableLog {
   readonly directory: string
@@ -20,6 +25,7 @@ export abstract class ReadableLog {
   protected readonly appender: Appender
   abstract readonly logStartOffset: Offset
   abstract readonly logEndOffset: Offset
+  abstract readonly damage: { readonly count: number }
 
   constructor (directory: string, files: LogFiles, appender: Appender) {
     this.directory = directory
@@ -86,14 +92,9 @@ export abstract class ReadableLog {
     this.files.visibility.hide(start, end, Math.min(this.highWatermark, this.durableEndOffset))
   }
 
-  /** The offsets that are known to hold no hidden batch. */
-  get spans (): VisibleSpans {
+  /** The offsets that may be sent without a check. */
+  get spans (): RecentSpans {
     return this.files.visibility.spans
-  }
-
-  /** Whether a checkpoint is worthwhile even without new batches. */
-  get hasUnsavedSpans (): boolean {
-    return this.files.visibility.hasUnsavedSpans
   }
 
   noteSeen (seen: SeenSpans): void {
@@ -180,7 +181,8 @@ export abstract class ReadableLog {
    */
   timestampPlan (timestamp: number, endOffset: Offset): TimestampPlan {
     this.files.deferred?.flushForRead()
-    return planTimestampSearch(this.directory, this.segments, timestamp, this.logStartOffset, endOffset)
+    const plan = planTimestampSearch(this.directory, this.segments, timestamp, this.logStartOffset, endOffset)
+    return { ...plan, terms: [...this.terms] }
   }
 
   /** Looks for the first message in `[from, end)`. After a bounded effort, it tells how far it has come. */
@@ -210,23 +212,34 @@ export abstract class ReadableLog {
   ): ReadPlan | undefined {
     return offset < this.logStartOffset
       ? undefined
-      : this.#plan(offset, maxBytes, this.visibleEnd(endOffset), true, aborted, mayDefer)
+      : this.#plan(offset, maxBytes, this.visibleEnd(endOffset), 'client', aborted, mayDefer)
   }
 
-  /** Like {@link read}, but for replicas: it includes all control batches and may start at {@link firstOffset}. */
-  readStored (offset: Offset, maxBytes: number, endOffset: Offset): ReadPlan | undefined {
-    return offset < this.firstOffset ? undefined : this.#plan(offset, maxBytes, endOffset, false, noneAborted, false)
+  /**
+   * Like {@link read}, but it includes all control batches and may start at {@link firstOffset}.
+   * @param reader  a replica checks the batches that it uses itself
+   */
+  readStored (
+    offset: Offset,
+    maxBytes: number,
+    endOffset: Offset,
+    reader: 'replica' | 'backup' = 'replica'
+  ): ReadPlan | undefined {
+    return offset < this.firstOffset ? undefined : this.#plan(offset, maxBytes, endOffset, reader, noneAborted, false)
   }
 
   #plan (
     offset: Offset,
     maxBytes: number,
     endOffset: Offset,
-    visibleOnly: boolean,
+    reader: 'client' | 'replica' | 'backup',
     aborted: ReadPlan['aborted'],
     mayDefer: boolean
   ): ReadPlan | undefined {
     if (offset >= endOffset) return undefined
+    const visibleOnly = reader === 'client'
+    const terms = reader === 'replica' ? undefined : this.files.epochs.from(offset, plannedTermsMax + 1)
+    if (terms?.length === plannedTermsMax + 1) endOffset = Math.min(endOffset, terms.pop()!.start) as Offset
     const unwritten = offset >= this.durableEndOffset
     // Reads from memory cannot filter out aborted transactions, so read from the file if the range may contain any.
     const memory = aborted === null || aborted.length > 0
@@ -239,13 +252,15 @@ export abstract class ReadableLog {
     if (!defers) deferred?.flushForRead()
     const plan = planRead(
       this.segments,
-      this.spans,
+      // Known damage may lie in a span, so every read of such a log is checked.
+      this.damage.count > 0 ? noSpans : this.spans.current(),
       offset,
       maxBytes,
       endOffset,
       this.highWatermark,
       visibleOnly,
       aborted,
+      terms,
       memory,
       this.appender.readPosition
     )

@@ -1,19 +1,18 @@
 /**
  * Finds where a log's client-visible batches (messages and transaction markers) end. It uses {@link HiddenRuns}, the
- * index of broker-only batches, or else reads the segments backwards. It also keeps the log's {@link VisibleSpans}
+ * index of broker-only batches, or else reads the segments backwards. It also keeps the log's {@link RecentSpans}
  * current. See docs/internals/storage.md.
  */
+import type { Clock } from '../../base/clock.ts'
 import type { Offset } from '../../base/ids.ts'
 import type { Disk } from '../disk/disk.ts'
 import { baseOffsetOf, isHidden, nextOffsetOf } from '../../protocol/record/record-batch.ts'
 import { HiddenRuns } from './hidden-runs.ts'
 import type { SeenSpans } from './reading/seen-spans.ts'
-import type { LogPoint } from './recovery/checkpoint.ts'
+import { RecentSpans } from './recent-spans.ts'
 import type { RecoveredLog } from './recovery/recovery.ts'
 import { type LogReplay, walkLog } from './recovery/replay.ts'
-import { decodeSpans, encodeSpans } from './recovery/saved-spans.ts'
 import type { Segment } from './segments/segment.ts'
-import { spanBytesMin, type Spans, VisibleSpans } from './visible-spans.ts'
 
 /**
  * Before an expired segment is deleted, it is read to find its last batch that clients can see. A failed read is
@@ -25,9 +24,7 @@ type OpenTransactions = NonNullable<LogReplay['openTransactions']>
 
 export class Visibility {
   readonly runs = new HiddenRuns()
-  readonly spans = new VisibleSpans()
-  /** Whether a read or a compaction has changed the spans since the last periodic checkpoint. */
-  hasUnsavedSpans = false
+  readonly spans: RecentSpans
   readonly #disk: Disk
   readonly #directory: string
   /** The log's own array of segments, not a copy, so it is always current. */
@@ -37,7 +34,12 @@ export class Visibility {
   #start = 0 as Offset
   #failedSearches = 0
 
-  constructor (disk: Disk, directory: string, segments: readonly Segment[], open: OpenTransactions = () => []) {
+  constructor (
+    { disk, directory, clock }: { readonly disk: Disk, readonly directory: string, readonly clock: Clock },
+    segments: readonly Segment[],
+    open: OpenTransactions = () => []
+  ) {
+    this.spans = new RecentSpans(clock)
     this.#disk = disk
     this.#directory = directory
     this.#segments = segments
@@ -75,42 +77,23 @@ export class Visibility {
       if (end <= from) runs.add(await this.findEnd(end), end)
     }
     runs.completeFrom = runs.visibleEnd(from) - 1
-    if (saved !== undefined) this.spans.add(decodeSpans(saved, this.#segments, trusted))
-    if (from < logEndOffset) await this.#readTail(from, logEndOffset)
-  }
-
-  async #readTail (from: Offset, logEndOffset: Offset): Promise<void> {
-    /** It becomes -1 if a header is damaged. */
-    let readTo: number = from
+    if (from >= logEndOffset) return
     await walkLog(this.#disk, this.#directory, this.#segments, from, batch => {
-      const base = baseOffsetOf(batch, 0)
-      const end = nextOffsetOf(batch, 0)
-      const isInSequence = Math.max(base, from) === readTo && end > readTo
-      if (isHidden(batch, 0)) this.runs.add(base, end)
-      else if (isInSequence) this.spans.append(readTo, end, batch.length)
-      readTo = isInSequence ? end : -1
+      if (isHidden(batch, 0)) runs.add(baseOffsetOf(batch, 0), nextOffsetOf(batch, 0))
     })
-    if (readTo !== logEndOffset) this.spans.forget(from, Infinity)
-  }
-
-  /** Returns the spans for a checkpoint with this log start and synced end. */
-  spansToSave (logStartOffset: Offset, durable: LogPoint): Uint8Array | undefined {
-    return encodeSpans(this.spans, this.#segments, { logStartOffset, durable })
   }
 
   /** Records what a read has found, unless its segment has changed since the read was planned. */
   noteSeen ({ fileId, version, spans }: SeenSpans, highWatermark: Offset): void {
     const index = this.#segments.findIndex(segment => segment.version === version && segment.fileId === fileId)
     if (index < 0 || spans.at(-1)! > Math.min(highWatermark, this.#segments[index + 1]?.base ?? Infinity)) return
-    if (this.spans.add(spans)) this.hasUnsavedSpans = true
+    this.spans.add(spans)
   }
 
-  /** Replaces what is known about a segment's offsets. Call it in the step that puts a compacted copy into the log. */
-  replaceSpans (segment: Segment, spans: Spans): void {
+  /** Forgets the spans of a segment's offsets. Call it in the step that puts a new copy of them into the log. */
+  forgetSpans (segment: Segment): void {
     const segments = this.#segments
     this.spans.forget(segment.base, segments[segments.indexOf(segment) + 1]?.base ?? Infinity)
-    this.spans.add(spans)
-    if (segments.some(({ size }) => size >= spanBytesMin)) this.hasUnsavedSpans = true
   }
 
   truncate (end: number): void {

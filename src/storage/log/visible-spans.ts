@@ -1,6 +1,6 @@
 /**
- * The ranges of a log's offsets that are known to hold no hidden batch. Within such a *span*, `sendfile` can pass
- * batches to a client although the broker has not read their headers.
+ * The ranges of a log's offsets that are known to hold only intact batches, and no hidden one. Within such a *span*,
+ * `sendfile` can pass batches to a client although the broker has not read them.
  *
  * ```
  *  [ span ......... ) hidden [ span .... ) unknown ........ [ span ... )
@@ -59,15 +59,11 @@ export class VisibleSpans {
     this.#limit()
   }
 
-  /** Adds spans that may touch or overlap known ones. Returns whether any offset is new. */
-  add (spans: Spans): boolean {
-    let hasGrown = false
+  /** Adds spans that may touch or overlap known ones. */
+  add (spans: Spans): void {
     for (let i = 0; i < spans.length; i += 2) {
-      if (this.endOf(spans[i]!) >= spans[i + 1]!) continue
-      this.#set(spans[i]!, spans[i + 1]!, true)
-      hasGrown = true
+      if (this.endOf(spans[i]!) < spans[i + 1]!) this.#set(spans[i]!, spans[i + 1]!, true)
     }
-    return hasGrown
   }
 
   /** Makes `[start, end)` unknown. */

@@ -204,13 +204,13 @@ class ExtentRepair {
   }
 
   async *#readLog (start: number): AsyncGenerator<Uint8Array> {
-    const { directory, segments } = this.#request
+    const { directory, segments, terms } = this.#request
     for (const segment of segments.filter(({ end }) => end > start)) {
       let { position, base: offset } = await findStart(this.#io, directory, segment, start as Offset)
       const file = await this.#io.disk.open(segmentPath(directory, segment.base, 'log'), 'read')
       try {
         while (offset < segment.end) {
-          const read = await readBatches(file, position, archiveLimits.chunkBytes >> 3, segment.size - position)
+          const read = await readBatches(file, position, archiveLimits.chunkBytes >> 3, segment.size - position, terms)
           if (read?.start !== offset) throw new ArchiveError('local', `${file.path} is damaged at offset ${offset}`)
           yield read.batches
           position += read.batches.length

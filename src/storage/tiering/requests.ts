@@ -4,6 +4,7 @@ import type { Offset } from '../../base/ids.ts'
 import type { ArchiveChunk, ArchiveLoss, ArchiveExtent, Grace, TopicManifest } from '../../protocol/domain/archive.ts'
 import type { AbortedRange } from '../log/aborted-range.ts'
 import type { ScannedIndex } from '../log/recovery/scan.ts'
+import type { LeaderEpoch } from '../log/leader-epochs.ts'
 import type { Spans } from '../log/visible-spans.ts'
 import type { DeletionReason } from '../objects/archive-manifests.ts'
 
@@ -82,6 +83,8 @@ export interface ArchiveRequests {
     readonly directory: string
     /** Consecutive closed segments. Any offsets between `start` and the first one hold only hidden batches. */
     readonly segments: readonly UploadedSegment[]
+    /** The terms that their batches must have. */
+    readonly terms?: readonly LeaderEpoch[]
     readonly start: Offset
     /** The extent that ends at `start`, if the new extent is to replace it. */
     readonly extended: ArchiveExtent | undefined
@@ -101,6 +104,7 @@ export interface ArchiveRequests {
     /** The folder of the log, and its committed part. */
     readonly directory: string
     readonly segments: readonly LocalSegment[]
+    readonly terms?: readonly LeaderEpoch[]
   }
   /** Checks a chunk, and writes it to the new file `path`. */
   readonly download: { readonly folder: string, readonly chunk: ArchiveChunk, readonly path: string }

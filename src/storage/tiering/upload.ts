@@ -1,17 +1,18 @@
 /**
  * Copies closed segments of a log to the archive, as one extent. It checks each batch, so that no damage is archived.
  */
-import { intactStart } from '../objects/batches.ts'
 import { sizeOf } from '../objects/objects.ts'
 import type { Offset } from '../../base/ids.ts'
 import { readAt } from '../disk/checked-file.ts'
 import type { DiskFile } from '../disk/disk.ts'
 import type { ArchiveIndex } from '../../protocol/domain/archive.ts'
 import { type AbortedRange, noneAborted } from '../log/aborted-range.ts'
+import type { LeaderEpoch } from '../log/leader-epochs.ts'
+import { soundStart } from '../log/repair/sound-batches.ts'
 import { readAborted } from '../log/segments/aborted-files.ts'
 import { findBatch, readTimeIndex } from '../log/segments/segment-files.ts'
 import { Segment, segmentPath } from '../log/segments/segment.ts'
-import { batchBytesOf, batchHeaderBytes } from '../../protocol/record/record-batch.ts'
+import { baseOffsetOf, batchBytesOf, batchHeaderBytes } from '../../protocol/record/record-batch.ts'
 import { getIndex } from '../objects/archive-index.ts'
 import { ArchiveError, archiveLimits, type ArchiveIo } from './archive-io.ts'
 import type { ArchiveRequests, ArchiveResults, LocalSegment } from './requests.ts'
@@ -51,7 +52,7 @@ async function putChunks (io: ArchiveIo, request: Request, writer: ExtentWriter)
       const { modifiedMs } = await file.stat()
       while (offset !== end) {
         const wanted = Math.max(archiveLimits.chunkBytes - writer.waitingBytes, archiveLimits.chunkBytes >> 3)
-        const read = await readBatches(file, position, wanted, size - position)
+        const read = await readBatches(file, position, wanted, size - position, request.terms)
         if (read?.start !== offset) throw new ArchiveError('local', `${file.path} is damaged at offset ${offset}`)
         writer.add(read.batches, modifiedMs - doubtedAgeMs)
         position += read.batches.length
@@ -86,7 +87,13 @@ export async function findStart ({ disk }: ArchiveIo, directory: string, { base,
 }
 
 /** Reads the intact batches that fit into `wanted` bytes, or one larger batch. Returns undefined if it is damaged. */
-export async function readBatches (file: DiskFile, position: number, wanted: number, remaining: number) {
+export async function readBatches (
+  file: DiskFile,
+  position: number,
+  wanted: number,
+  remaining: number,
+  terms: readonly LeaderEpoch[] = []
+) {
   const read = async (count: number): Promise<Uint8Array> => {
     const bytes = Buffer.allocUnsafeSlow(Math.min(count, remaining))
     return bytes.subarray(0, await readAt(file, bytes, position))
@@ -95,8 +102,9 @@ export async function readBatches (file: DiskFile, position: number, wanted: num
   if (bytes.length < batchHeaderBytes) return undefined
   const firstBytes = batchBytesOf(bytes, 0)
   if (firstBytes > bytes.length && firstBytes <= remaining) bytes = await read(firstBytes)
-  const intact = intactStart(bytes)
-  return intact.bytes === 0 ? undefined : { ...intact, batches: bytes.subarray(0, intact.bytes) }
+  const start = baseOffsetOf(bytes, 0) as Offset
+  const { bytes: batches, end } = soundStart(bytes, { offset: start, end: Infinity, terms })
+  return batches.length === 0 ? undefined : { start, end, batches }
 }
 
 /** An extent whose index cannot be read is not extended, so that it does not stop the uploads. */

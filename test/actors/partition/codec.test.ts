@@ -36,6 +36,7 @@ const fetched = {
   lastStableOffset: 2 ** 40,
   logStartOffset: 5,
   plan: null,
+  lacksCopy: false,
   diverging: null
 }
 const place = {
@@ -57,6 +58,7 @@ const plan = {
   indexHint: undefined,
   spanEnd: undefined,
   aborted: [],
+  terms: [{ term: 3, start: 0 }, { term: 2 ** 31 - 1, start: 2 ** 40 }],
   continues: false,
   fillerTerm: undefined,
   memory: undefined
@@ -94,6 +96,7 @@ t.test('its cancellation', async t => {
 t.test('its answer', async t => {
   t.strictSame(through(fetched), fetched)
   t.strictSame(through({ ...fetched, plan }), { ...fetched, plan })
+  t.strictSame(through({ ...fetched, plan, lacksCopy: true }), { ...fetched, plan, lacksCopy: true })
   t.strictSame(through({ ...fetched, plan: { ...plan, spanEnd: 0 } }), { ...fetched, plan: { ...plan, spanEnd: 0 } })
   for (const indexHint of [0, 70_000]) {
     t.strictSame(through({ ...fetched, plan: { ...plan, indexHint } }), { ...fetched, plan: { ...plan, indexHint } })

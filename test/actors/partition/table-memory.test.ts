@@ -4,6 +4,7 @@ import { PartitionState } from '../../../src/actors/partition/partition-state.ts
 import {
   dueMessageBytes,
   fullOutcomesMax,
+  fullSpansMax,
   leaderJobBytes,
   leaderKeyBytes,
   TableMemory
@@ -11,8 +12,8 @@ import {
 import { activationsMax, activeBytes, freeReturns } from '../../../src/actors/partition/writing/producer-table.ts'
 import { resized } from '../../../src/base/collections/columns.ts'
 import { decodeArray, encode, encodeArray } from '../../../src/base/encoding/msgpack.ts'
-import { savedSpansMax } from '../../../src/storage/log/recovery/saved-spans.ts'
-import { spansMax, VisibleSpans } from '../../../src/storage/log/visible-spans.ts'
+import { RecentSpans } from '../../../src/storage/log/recent-spans.ts'
+import { spansMax } from '../../../src/storage/log/visible-spans.ts'
 import { Outcomes } from '../../../src/storage/pending/outcomes.ts'
 import { SnapshotReader, SnapshotWriter } from '../../../src/storage/pending/store-snapshot.ts'
 import { SlotState } from '../../../src/storage/pending/slots.ts'
@@ -160,13 +161,14 @@ t.test('with little room, large snapshots take turns, and messages get their tim
 
 t.test('a full broker keeps fewer visible spans', async t => {
   const kit = new MemoryKit()
-  const log = { indexBytes: 0, spans: new VisibleSpans(range(2 * spansMax)) }
+  const log = { indexBytes: 0, spans: new RecentSpans({ monotonicMs: () => 0 }) }
+  log.spans.add(range(2 * spansMax))
   const watch = new TableMemory(kit.memory, () => [{ state: stateWith(0), store: undefined, leads: true, log }])
   watch.measure()
-  t.equal(kit.memory.uses().get('partitions'), 16 * spansMax)
+  t.equal(kit.memory.uses().get('partitions'), 32 * spansMax)
   kit.setFullness('full')
   watch.measure()
-  t.equal(kit.memory.uses().get('partitions'), 16 * savedSpansMax)
+  t.equal(kit.memory.uses().get('partitions'), 32 * fullSpansMax)
 })
 
 t.test('a full broker keeps fewer outcomes of messages', async t => {

@@ -1,9 +1,5 @@
-/** A real broker sends small batches without a copy, although they are older than its process. */
-import { cpSync } from 'node:fs'
-import { basename, join } from 'node:path'
+/** A real broker sends small batches that are older than its process without a copy, once it has checked them. */
 import t from 'tap'
-import { RealDisk } from '../../../src/storage/disk/real-disk.ts'
-import { readCheckpoint } from '../../../src/storage/log/recovery/checkpoint.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { append, batchOf, createTopic, fetchFrom, partitionsOf, recordsIn } from '../../broker/requests.ts'
 import { BrokerProcess } from '../../support/broker-process.ts'
@@ -12,11 +8,10 @@ import { until } from '../../support/until.ts'
 import { expectsSendfile } from './kit.ts'
 import { metricOf } from './socket-suite.ts'
 
-t.test('a copied folder needs one read, whose findings outlast a kill', { skip: !expectsSendfile }, async t => {
-  const folder = await temporaryFolder(t)
-  const [original, copy] = [join(folder, 'original'), join(folder, 'copy')]
+t.test('only the first read after a restart is copied', { skip: !expectsSendfile }, async t => {
+  const dataDir = await temporaryFolder(t)
   await using stack = new AsyncDisposableStack()
-  const start = async (dataDir: string) => {
+  const start = async () => {
     const flags = ['--threads', '1', '--jobs-port', '0', '--log-flush', 'os']
     const broker = await BrokerProcess.start({ dataDir, flags })
     stack.defer(async () => await broker.kill())
@@ -32,23 +27,12 @@ t.test('a copied folder needs one read, whose findings outlast a kill', { skip: 
     return { broker, client, sentAfterRead }
   }
 
-  const first = await start(original)
-  const id = await createTopic(first.client, 'orders', 1, { 'retention.ms': '-1' })
+  const first = await start()
+  await createTopic(first.client, 'orders', 1, { 'retention.ms': '-1' })
   for (let i = 0; i < 50; i++) await append(first.client, 'orders', 0, batchOf(['x'.repeat(4000)]))
   await first.broker.signal('SIGTERM')
-  cpSync(original, copy, { recursive: true, filter: path => !/^(lock|reserve)/.test(basename(path)) })
-  const directory = join(copy, 'topics', `${id.replaceAll('-', '')}-0`)
-  const saved = async (): Promise<Uint8Array> => (await readCheckpoint(new RealDisk(), directory, 0))!.state.spans!
-  const stale = await saved()
 
-  const second = await start(copy)
+  const second = await start()
   t.equal(await second.sentAfterRead(), 0)
   t.ok(await second.sentAfterRead() > 0)
-  // The same spans get the fingerprint of the copied files.
-  await until(async () => {
-    const spans = await saved()
-    return spans.length === stale.length && Buffer.compare(spans, stale) !== 0
-  })
-  await second.broker.kill()
-  t.ok(await (await start(copy)).sentAfterRead() > 0)
 })

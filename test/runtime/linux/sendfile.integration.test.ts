@@ -81,6 +81,7 @@ async function openFiles (t: Test, path: 'copy' | 'sendfile', filesMax = 128) {
       visibleOnly: true,
       indexHint: undefined,
       aborted: [],
+      terms: [],
       continues: false,
       fillerTerm: undefined,
       memory: undefined
@@ -317,6 +318,7 @@ t.test('a range holds the bytes that a copy would', onlySendfile, async t => {
       position,
       bytes: segment.content.length - position,
       endOffset: Math.min(batches.length, offset + 1 + below(30)),
+      spanEnd: offset - offset % 40 + 39,
       aborted: below(2) === 0 ? [] : [{ producerId: 7, first: 24, marker: 74 }]
     }
     const [maxBytes, minOne] = [below(400_000), below(2) === 0]
@@ -353,9 +355,7 @@ t.test('what is copied although sendfile works', onlySendfile, async t => {
   t.equal(await isLent(segment.read({}, 70_000)), false, 'less than 64 KiB')
   t.equal(await isLent(segment.read({ highWatermark: 7 })), false, 'uncommitted batches')
   t.equal(await isLent(files.write(repeated(100, 4000)).read()), false, 'small batches')
-  const withHidden = files.write(plain.toSpliced(6, 0, batch(20, 0x20)))
-  t.equal(await isLent(withHidden.read()), false, 'a hidden batch')
-  t.equal(await isLent(withHidden.read({ visibleOnly: false })), true, 'unless a backup reads it')
+  t.equal(await isLent(segment.read({ spanEnd: 6 })), false, 'a batch that is hidden, or was not checked lately')
   const transaction = files.write(plain.toSpliced(6, 0, batch(20, 0x10, 7)))
   t.equal(await isLent(transaction.read()), true)
   t.equal(

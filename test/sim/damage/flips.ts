@@ -1,6 +1,7 @@
 /**
- * Flips bits in the closed segments of any replicas, even in all copies of a batch, and checks two invariants:
+ * Flips bits in the closed segments of any replicas, even in all copies of a batch, and checks three invariants:
  *
+ * - **DamageIsNotServed:** a fetch returns only intact batches.
  * - **LastCopyStays:** damage never makes a replica give up its log, or any batch of it; see also `Watch`.
  * - **DamageHeals:** once the faults are over, all files become intact. Where no replica could supply a batch, one copy
  *   first gets its bit back, as if the fault had been in a cable.
@@ -197,8 +198,8 @@ export class Flips {
   }
 
   /**
-   * Cuts each partition's batches at the first damaged one. If that leaves nothing, the fetch counts as failed. So does
-   * an empty one at damage, because a broker takes a damaged header for a replaced file during the first seconds.
+   * The clients retry at damage, because a bit may be restored. An empty fetch there counts as failed too, because a
+   * broker takes a damaged header for a replaced file during the first seconds.
    */
   #checkFetched (
     topicId: string,
@@ -215,7 +216,9 @@ export class Flips {
         const { fetchOffset = Infinity } = request.topics?.[0]?.partitions.find(one => one.index === index) ?? {}
         const mayBeDamage = fetchOffset < reply.highWatermark &&
           world.nowMs <= this.#damagedMs + 1000
-        if (mayBeDamage && reply.errorCode === ErrorCode.NONE) Object.assign(reply, failed)
+        const isCorrupt = reply.errorCode === ErrorCode.CORRUPT_MESSAGE
+        if (isCorrupt || (mayBeDamage && reply.errorCode === ErrorCode.NONE)) Object.assign(reply, failed)
+        if (reply.errorCode === failed.errorCode) this.#count('damaged-fetches')
         continue
       }
       let at = 0
@@ -223,9 +226,7 @@ export class Flips {
         const term = entryAt(committed, baseOffsetOf(records, at))?.term
         if (!isGap(records, at) && term !== undefined && term !== leaderEpochOf(records, at)) break
       }
-      if (at === records.length) continue
-      this.#count('damaged-fetches')
-      Object.assign(reply, { records: records.subarray(0, at) }, at === 0 && failed)
+      if (at < records.length) world.violate('DamageIsNotServed', `a fetch of ${group?.name} has got a damaged batch`)
     }
   }
 }

@@ -5,5 +5,9 @@ export const showHiddenBatches: Mutation = {
   name: 'show-hidden-batches',
   bug: 'clients are given what only brokers read',
   scenario: 'crashing-leaders',
-  inject: () => override(ReadableLog.prototype, 'read', () => ReadableLog.prototype.readStored)
+  inject: () =>
+    override(ReadableLog.prototype, 'read', () =>
+      function (this: ReadableLog, offset, maxBytes, endOffset) {
+        return this.readStored(offset, maxBytes, endOffset)
+      })
 }

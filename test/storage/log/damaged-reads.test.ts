@@ -1,8 +1,7 @@
-/** A read decides by headers that it has not checked. Their damage must reach the client, or fail the read. */
+/** A client may check nothing, so a read must end before a damaged batch, and fail there. */
 import t from 'tap'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Offset } from '../../../src/base/ids.ts'
-import { intactBatches } from '../../../src/client/reader/intact-batches.ts'
 import type { AbortedRange } from '../../../src/storage/log/aborted-range.ts'
 import { SegmentReader } from '../../../src/storage/log/reading/segment-reader.ts'
 import { scanFile } from '../../../src/storage/log/recovery/scan.ts'
@@ -10,12 +9,12 @@ import { Scrubber } from '../../../src/storage/log/recovery/scrub.ts'
 import { segmentPath } from '../../../src/storage/log/segments/segment.ts'
 import { batchHeaderBytes, producerIdOf } from '../../../src/protocol/record/record-batch.ts'
 import { buildBatch } from '../../../src/protocol/record/records.ts'
+import { findTimestamp } from '../../../src/storage/log/reading/timestamp-search.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
-import { LogHost, readOnce } from './kit.ts'
+import { LogHost, readAll, readOnce } from './kit.ts'
 
 const directory = '/data/topics/t-0'
 const records = [{ value: 'a' }, { value: 'b' }, { value: 'c' }]
-const [termAt, magicAt] = [12, 16]
 /** The id of this producer differs by one bit from that of the batches. */
 const aborted = [{ producerId: 3, first: 0, marker: 100 }] as AbortedRange[]
 
@@ -27,7 +26,7 @@ for (
     ["beside another producer's aborted transaction", 10, 0x10]
   ] as const
 ) {
-  t.test(`a client gets an error at a batch ${place}, whichever bit of its header has changed`, async t => {
+  t.test(`a client gets an error at a batch ${place}, whichever of its bits has changed`, async t => {
     const batch = buildBatch({ records, attributes, producerId: 2 })
     const disk = new FaultyDisk()
     const input = { directory, disk, config: { segmentBytesMax: batchesInSegment * batch.length } }
@@ -51,17 +50,14 @@ for (
         const plan = { ...log.read(offset as Offset, 1 << 20, 9 as Offset)!, aborted }
         const read = await readOnce(reader, directory, plan).catch(() => undefined)
         if (read === undefined) return `an error at ${offset}`
-        const { end, damage } = intactBatches(Buffer.concat(read.batches.map(({ bytes }) => bytes)), offset)
-        if (damage !== undefined) return `an error at ${end}`
         offset = read.next ?? offset
       }
       return `no error up to ${offset}`
     }
 
     const wrong: string[] = []
-    for (let bit = 0; bit < batchHeaderBytes * 8; bit++) {
+    for (let bit = 0; bit < batch.length * 8; bit++) {
       const at = bit >> 3
-      if (at >= termAt && at < magicAt) continue
       const changed = stored.slice()
       changed[(batchesInSegment === 1 ? 0 : batch.length) + at]! ^= 1 << bit % 8
       file.writeNow([changed], 0)
@@ -81,7 +77,7 @@ async function twoSegments (indexIntervalBytes: number) {
   const input = { directory, disk, config: { segmentBytesMax: 3 * batchBytes, indexIntervalBytes } }
   const host = await LogHost.open(input)
   for (let base = 0; base < 18; base += 3) {
-    host.append(buildBatch({ records, producerId: 100 + base }), 1)
+    host.append(buildBatch({ records, producerId: 100 + base, timestamp: 1000 }), 1)
     await host.flush()
   }
   await host.log.close()
@@ -100,12 +96,8 @@ async function twoSegments (indexIntervalBytes: number) {
     const reader = new SegmentReader({ disk, clock: { ...systemClock, monotonicMs: () => 0 } })
     const found = []
     for (let offset = 0; offset < 18; offset++) {
-      const { batches } = await readOnce(
-        reader,
-        directory,
-        log.read(offset as Offset, 1000, 18 as Offset, aborted)!,
-        1000
-      )
+      const plan = log.read(offset as Offset, 1000, 18 as Offset, aborted)!
+      const { batches } = await readOnce(reader, directory, plan, 1000).catch(() => ({ batches: [] }))
       if (batches[0]?.base !== offset - offset % 3) found.push(offset)
       if (batches.some(({ base, next, bytes }) => producerIdOf(bytes, 0) !== 100 + base || next > base + 3)) {
         found.push(`wrong offsets from ${offset}`)
@@ -135,6 +127,35 @@ for (const [index, intervalBytes] of [['no batch', 1000], ['every batch', 1]] as
   })
 }
 
+t.test('a backup and a search by time fail at a batch whose offset, term or records have changed', async t => {
+  const { disk, log, flip } = await twoSegments(1000)
+  const reader = new SegmentReader({ disk })
+  const backUp = async (offset: number): Promise<number[]> => {
+    const plan = log.readStored(offset as Offset, 1000, 18 as Offset, 'backup')!
+    return (await readOnce(reader, directory, plan).catch(() => ({ batches: [] }))).batches.map(({ base }) => base)
+  }
+  for (const base of [3, 12]) {
+    for (const byte of [6, 14, batchHeaderBytes + 6]) {
+      await flip(base, 8 * byte)
+      t.same([await backUp(base - 3), await backUp(base)], [[base - 3], []])
+      await t.rejects(findTimestamp(disk, { ...log.timestampPlan(0, 18 as Offset), startOffset: base as Offset }), {
+        name: 'SearchDamage',
+        offset: base
+      })
+      await flip(base, 8 * byte)
+    }
+  }
+})
+
+t.test('a log with more terms than a plan holds is read to its end', async t => {
+  const disk = new FaultyDisk()
+  const host = await LogHost.open({ directory, disk })
+  for (let term = 1; term <= 100; term++) host.append(buildBatch({ records }), term)
+  await host.flush()
+  await host.log.close()
+  t.equal((await readAll(await LogHost.open({ directory, disk }), new SegmentReader({ disk }))).length, 100)
+})
+
 t.test('the scrub names the true offset of a batch whose base offset was raised', async t => {
   const { disk, log, flip } = await twoSegments(1000)
   for (const base of [6, 3, 0]) {
@@ -145,7 +166,7 @@ t.test('the scrub names the true offset of a batch whose base offset was raised'
   }
 })
 
-t.test('a damaged batch of an aborted transaction is not sent, because a client may check nothing', async t => {
+t.test('a damaged batch of an aborted transaction is neither sent nor passed', async t => {
   const disk = new FaultyDisk()
   const host = await LogHost.open({ directory, disk })
   for (const producerId of [2, 3, 2]) host.append(buildBatch({ records, attributes: 0x10, producerId }), 1)
@@ -157,7 +178,7 @@ t.test('a damaged batch of an aborted transaction is not sent, because a client 
     return (await readOnce(reader, directory, plan)).batches.map(({ base }) => base)
   }
   t.same(await basesFrom(0), [0])
-  t.same(await basesFrom(3), [])
+  await t.rejects(basesFrom(3), { message: /damaged batch/, damagedEnd: 6 })
 })
 
 t.test('a read fails if a closed segment was empty when the log opened', async t => {

@@ -52,7 +52,7 @@ async function openLog (t: Test, segmentBytesMax: number) {
     const file = fs.openSync(pathOf(plan), 'r')
     fs.readSync(file, bytes, 0, bytes.length, lease.position)
     fs.closeSync(file)
-    return { bytes, nextOffset: lease.nextOffset, hasJumped: lease.hasJumped }
+    return { bytes, nextOffset: lease.nextOffset }
   }
   const reopen = async (): Promise<void> => {
     await state.host.log.close()
@@ -80,7 +80,7 @@ t.test('a range is whole visible batches within its limits, after truncations, r
   await state.host.waitFor('truncated')
   await append([...some(20), hidden, ...some(150), hidden, ...some(30)])
   const end = state.host.log.logEndOffset
-  const counts = { skipping: 0, walking: 0, wrong: 0 }
+  const counts = { lent: 0, wrong: 0 }
   for (let round = 0; round < 1200; round++) {
     const [offset, maxBytes] = [below(end - 1), 65_536 + below(400_000)]
     const planned = plan(offset, maxBytes, Math.min(end, offset + 2 + below(40)))
@@ -88,7 +88,7 @@ t.test('a range is whole visible batches within its limits, after truncations, r
     const allowed = below(4) === 0 ? maxBytes - below(100_000) : maxBytes
     const range = await lend(planned, allowed)
     if (range === undefined) continue
-    counts[range.hasJumped ? 'skipping' : 'walking']++
+    counts.lent++
     const batches = splitBatches(range.bytes)
     const isRight = batches.every(({ base, bytes }, index) => base === offset + index && !isHidden(bytes, 0)) &&
       sizes.some(({ length }) => length === batches.at(-1)!.bytes.length) &&
@@ -97,7 +97,7 @@ t.test('a range is whole visible batches within its limits, after truncations, r
     if (!isRight) counts.wrong++
   }
   t.equal(counts.wrong, 0)
-  t.ok(counts.skipping > 10 && counts.walking > 10, JSON.stringify(counts))
+  t.ok(counts.lent > 20, JSON.stringify(counts))
   await close()
 })
 

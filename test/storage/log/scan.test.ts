@@ -140,7 +140,6 @@ t.test('a checkpoint alternates between its slots, and holds its file only while
     indexEntries: 10,
     firstMs: 11,
     visible: { start: at(12), end: at(13) },
-    spans: Uint8Array.of(1, 2, 3),
     longestRun: highWatermark === 1 ? undefined : { start: 14, end: 15 }
   })
   let mayStay = false

@@ -1,6 +1,7 @@
 /** A log knows where its visible batches start and end, whatever has happened to its files. */
 import assert from 'node:assert/strict'
 import t from 'tap'
+import { systemClock } from '../../../src/base/clock.ts'
 import type { Offset, Term } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { writeAt } from '../../../src/storage/disk/checked-file.ts'
@@ -65,7 +66,7 @@ t.test('the index stays small behind an open transaction, and keeps its run and 
 })
 
 t.test('the run below the log start outlasts many longer ones', async t => {
-  const visibility = new Visibility(new FaultyDisk(), directory, [])
+  const visibility = new Visibility({ disk: new FaultyDisk(), directory, clock: systemClock }, [])
   visibility.startMoved(5 as Offset, 4 as Offset)
   for (let offset = 10; offset < 10_000; offset += 3) visibility.hide(offset, offset + 2, offset)
   t.equal(visibility.runs.visibleEnd(5), 4)

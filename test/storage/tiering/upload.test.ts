@@ -10,6 +10,8 @@ import { seededRandom } from '../../../src/base/prng.ts'
 import { MemoryDisk } from '../../../src/storage/disk/memory-disk.ts'
 import { endInName } from '../../../src/protocol/domain/archive.ts'
 import { segmentPath } from '../../../src/storage/log/segments/segment.ts'
+import { stamp } from '../../../src/protocol/record/record-batch.ts'
+import type { LeaderEpoch } from '../../../src/storage/log/leader-epochs.ts'
 import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { BackupError } from '../../../src/storage/objects/backup-error.ts'
 import { MemoryStore } from '../../backup/memory-store.ts'
@@ -19,10 +21,10 @@ const count = 3 * windowLimits.chunks
 const start = 0 as Offset
 
 /** Writes a segment of `count` messages, each of which fills a chunk. */
-async function open (t: Test, damaged = -1) {
+async function open (t: Test, damaged = -1, terms: LeaderEpoch[] = []) {
   const batches = Array.from({ length: count }, (_, offset) => {
     const batch = Buffer.from(buildBatch({ records: [{ value: 'x'.repeat(100) }], timestamp: 1000 + offset }))
-    batch.writeBigInt64BE(BigInt(offset))
+    stamp(batch, 0, offset, 0)
     return offset === damaged ? batch.fill(0, 100) : batch
   })
   const chunkBytes = batches[0]!.length
@@ -56,6 +58,7 @@ async function open (t: Test, damaged = -1) {
     folder: '',
     directory: '/log',
     segments,
+    terms,
     start,
     extended: undefined,
     spanMs: Infinity,
@@ -118,6 +121,11 @@ t.test('the first chunk fails, and nothing stays in the store', async t => {
 t.test('the segment turns out to be damaged while its first chunks are in flight', async t => {
   const damaged = 3
   t.equal((await (await open(t, damaged)).run()).end, damaged)
+})
+
+t.test('a batch has another term than the log says', async t => {
+  const terms = [{ term: 0, start: 0 }, { term: 1, start: 3 }] as LeaderEpoch[]
+  t.equal((await (await open(t, -1, terms)).run()).end, 3)
 })
 
 t.test('chunks in flight count towards the size of an upload', async t => {

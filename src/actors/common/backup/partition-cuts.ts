@@ -126,7 +126,7 @@ export class PartitionCuts extends Cuts {
     const readEnd = Math.min(wantedEnd, end)
     // Followers can commit a batch before the leader has written it.
     if (offset < readEnd && offset >= log.durableEndOffset) return { errorCode: ErrorCode.OFFSET_NOT_AVAILABLE }
-    const plan = log.readStored(offset as Offset, bytesMax, Math.min(readEnd, log.durableEndOffset) as Offset)
+    const plan = log.readStored(offset as Offset, bytesMax, Math.min(readEnd, log.durableEndOffset) as Offset, 'backup')
     return {
       errorCode: ErrorCode.NONE,
       firstOffset: log.firstOffset,

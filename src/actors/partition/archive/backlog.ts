@@ -71,6 +71,7 @@ export function planUpload (
     folder,
     directory: replica.log.directory,
     segments,
+    terms: [...replica.log.terms],
     start,
     extended: last?.end === start && last.bytes * extentLimits.extents < bytesOf(extents) ? last : undefined,
     spanMs: retentionMs < 0 ? Infinity : retentionMs / extentLimits.spans,

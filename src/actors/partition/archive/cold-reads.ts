@@ -58,7 +58,7 @@ export class ColdReads implements CacheOwner {
     const { ranges, end } = committedOnly
       ? aborted.touching(offset, coldEnd, abortedRangesMax)
       : { ranges: noneAborted, end: coldEnd }
-    const plan = planRead([segment], spans, offset, bytesMax, end as Offset, chunk.end, true, ranges, undefined, 0)
+    const plan = planRead([segment], spans, offset, bytesMax, end as Offset, chunk.end, true, ranges, [], undefined, 0)
     // The read begins before the index's next entry. It may pass any amount of aborted batches.
     const index = segment.index!
     const [next, last] = [index.floor(offset) + 1, index.floor(coldEnd - 1 as Offset)]

@@ -175,6 +175,7 @@ export class Reads {
       lastStableOffset,
       logStartOffset: reportedStart,
       plan,
+      lacksCopy: plan !== null && this.#replica.repair.lacksCopy(plan),
       diverging
     }
     out.tell<Fetched>(replyTo, isDownloading ? { ...reply, isDownloading } : reply)

@@ -1,5 +1,5 @@
 /**
- * The records that one read of the log found: verified, decompressed and located. A chunk covers a range of offsets
+ * The records that one read of the log found, decompressed and located. A chunk covers a range of offsets
  * completely, so an offset in that range without a record has nothing to deliver.
  */
 import { partitionPoint } from '../../../base/collections/partition-point.ts'
@@ -9,14 +9,12 @@ import { CompressionError, decompress, UnpackedSizeError } from '../../../protoc
 import {
   baseOffsetOf,
   batchBytesOf,
-  BatchFault,
   batchHeaderBytes,
   codecOf,
   isControl,
   nextOffsetOf,
   recordBytesMin,
-  recordCountOf,
-  validateStoredBatch
+  recordCountOf
 } from '../../../protocol/record/record-batch.ts'
 import { next, varint } from '../../../protocol/record/record-parts.ts'
 import type { BufferPool } from './buffer-pool.ts'
@@ -46,7 +44,6 @@ export interface Batch {
 
 export class Chunk {
   start = 0
-  /** Equals the requested offset if the first batch is damaged. */
   end = 0
   count = 0
   bytes: number
@@ -119,14 +116,12 @@ export class Chunk {
     return index === batch.firstIndex || this.isOpaque ? 0 : this.#ends[index - 1]!
   }
 
-  /** Returns the data batches before the first damaged batch, and moves {@link end} past them. */
+  /** Returns the data batches, and moves {@link end} past them. */
   #unpack (read: Uint8Array, endMax: number, pool: BufferPool): Batch[] {
     const batches: Batch[] = []
     for (let at = 0; at < read.length && this.end < endMax; at += batchBytesOf(read, at)) {
-      if (validateStoredBatch(read, at, read.length) !== BatchFault.none) break
-      // The checksum does not cover the base offset.
       const base = baseOffsetOf(read, at)
-      if (at > 0 && (base < this.end || this.bytes > chunkBytesMax)) break
+      if (at > 0 && this.bytes > chunkBytesMax) break
       this.start = Math.min(this.start, base)
       this.end = Math.min(endMax, nextOffsetOf(read, at))
       if (isControl(read, at) || base >= endMax) continue

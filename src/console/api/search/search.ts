@@ -6,7 +6,7 @@ import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import type { Isolation } from '../../../client/cluster/isolation.ts'
 import { fetchPartition } from '../../../client/cluster/wire.ts'
 import { BrokerError, checkTopic, isDenial, lookupFailure } from '../../../client/errors/broker-error.ts'
-import { requireIntact } from '../../../client/reader/intact-batches.ts'
+import { requireIntact, requireServed } from '../../../client/reader/intact-batches.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import { pageBytesMax, type Showing, sizeOf } from '../bytes.ts'
@@ -220,12 +220,8 @@ export class Search {
     const bytes = await this.#survey.attempt(`the messages in partition ${partition}`, async () => {
       try {
         for (let left = this.#survey.limits.requests; left > 0; left--) {
-          const { errorCode, records } = await fetchPartition(
-            await cluster.to(leader),
-            name,
-            { partition, offset },
-            limits
-          )
+          const response = await fetchPartition(await cluster.to(leader), name, { partition, offset }, limits)
+          const { errorCode, records } = requireServed(response, offset)
           const isUnreadable = errorCode === ErrorCode.KAFKA_STORAGE_ERROR
           checkTopic(name, errorCode, isUnreadable ? `${unreadable} (offset ${offset} of ${name})` : null, 'Read')
           const { bytes, end } = requireIntact({ topic: name, partition }, records, offset)

@@ -44,7 +44,7 @@ export type BatchesRead = ReplyTo<ReadBatches>
 export type AskToReplace = Declared<typeof repairRequests, 'ask-to-replace'>
 export type ReplacementDecided = ReplyTo<AskToReplace>
 
-/** A search by time on the same broker has failed at this offset. */
+/** A read or a search by time on the same broker has failed at this offset. */
 export interface DamageSeen extends Message {
   readonly kind: 'damage-seen'
   readonly offset: number

@@ -110,6 +110,14 @@ export class ReplicaRepair {
     this.#watchReaders(out)
   }
 
+  /** Whether a client would wait in vain for the repair of damage that its read meets. A download is repeated. */
+  lacksCopy ({ segmentBase, isCold }: ReadPlan): boolean {
+    const { isAlone, log: { damage } } = this.#replica
+    if (isCold === true || (!isAlone && damage.count === 0)) return false
+    return isAlone ||
+      damage.segments.some(one => one.base === segmentBase && this.#segments.get(one)?.reported === 'no-copy')
+  }
+
   /** @returns whether the message belongs to a repair */
   receive (any: Message, out: Outbox, now: number): boolean {
     const message = any as RepairMessage

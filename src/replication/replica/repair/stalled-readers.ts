@@ -1,5 +1,5 @@
 /**
- * Notices a reader that does not get past a place in the log's files. The broker sends batches without checking them,
+ * Notices a reader that does not get past a place in the log's files. `sendfile` sends recent batches without a check,
  * and Kafka's protocol has no way to report a bad one: some clients ask for it again, and Java's falls silent. Either
  * is only a hint, since a slow consumer looks the same, so the broker then checks those bytes itself.
  */

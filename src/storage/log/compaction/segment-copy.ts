@@ -12,7 +12,6 @@ import { type Gap, gapBatch, isGap } from '../../../protocol/record/gap-batch.ts
 import {
   baseOffsetOf,
   isControl,
-  isHidden,
   leaderEpochOf,
   maxTimestampOf,
   nextOffsetOf
@@ -22,7 +21,6 @@ import { segmentSpanMax } from '../segments/offset-index.ts'
 import { type Input, Interruption, type MapRequest } from './round.ts'
 import type { Output } from './segment-swap.ts'
 import { copyPath, segmentPath } from '../segments/segment.ts'
-import { VisibleSpans } from '../visible-spans.ts'
 
 const writeBytes = 1 << 20
 /** The copy is synced after this many bytes, so that the syncs of other logs do not wait behind one large sync. */
@@ -50,7 +48,6 @@ export class SegmentCopy {
   #size = 0
   readonly #index: number[] = []
   #indexed = 0
-  readonly #spans = new VisibleSpans()
   #maxTimestamp = -1
   #maxTimestampOffset: Offset
 
@@ -111,7 +108,6 @@ export class SegmentCopy {
     return {
       endPosition: this.#size,
       index: this.#index,
-      spans: this.#spans.longest(),
       maxTimestamp: this.#maxTimestamp,
       maxTimestampOffset: this.#maxTimestampOffset,
       modifiedMs
@@ -137,7 +133,6 @@ export class SegmentCopy {
       this.#maxTimestamp = maxTimestampOf(batch, 0)
       this.#maxTimestampOffset = offset
     }
-    if (!isHidden(batch, 0)) this.#spans.append(offset, nextOffsetOf(batch, 0), batch.length)
     this.#size += batch.length
     if (this.#sameBytes === undefined) return
     const end = this.#buffered + batch.length

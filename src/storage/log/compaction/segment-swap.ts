@@ -16,7 +16,6 @@ import { briefly, type Disk, ignoreDiskFull, withFile } from '../../disk/disk.ts
 import type { Scan, ScannedIndex } from '../recovery/scan.ts'
 import { removeSegments, saveIndexes } from '../segments/segment-files.ts'
 import { copyPath, offsetOfName, Segment, segmentPath } from '../segments/segment.ts'
-import type { Spans } from '../visible-spans.ts'
 
 /** Describes the compacted copy of one or more segments, once it is fully written and synced. */
 export interface Output extends ScannedIndex {
@@ -25,7 +24,6 @@ export interface Output extends ScannedIndex {
   readonly hasAborted: boolean | undefined
   /** Whether a repair may have added the offsets of lost files. Without the `.aborted` file, readers then scan. */
   readonly mayHaveGrown?: boolean
-  readonly spans: Spans
 }
 
 /**
@@ -44,7 +42,7 @@ export async function swapSegments (
   disk: Disk,
   directory: string,
   segments: Segment[],
-  visibility: { replaceSpans(segment: Segment, spans: Spans): void },
+  visibility: { forgetSpans(segment: Segment): void },
   inputs: readonly Segment[],
   output: Output
 ): Promise<void> {
@@ -69,7 +67,7 @@ export async function swapSegments (
     for (const input of inputs) input.isReplaced = true
     await disk.rename(copyPath(directory, base), segmentPath(directory, base, 'log'))
     segments.splice(segments.indexOf(inputs[0]!), inputs.length, segment)
-    visibility.replaceSpans(segment, output.spans)
+    visibility.forgetSpans(segment)
     await disk.syncFolder(directory)
     if (output.hasAborted === false) await disk.remove(segmentPath(directory, base, 'aborted'))
     await removeSegments(disk, directory, inputs.slice(1))

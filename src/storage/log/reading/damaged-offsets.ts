@@ -1,6 +1,6 @@
 /**
  * Notices damage to the offsets in a batch's header, which would make a client renumber or skip intact messages. No
- * checksum covers the base offset, and many clients do not check the one that covers the last offset. A log's offsets
+ * checksum covers the base offset, and a read computes none for the batches that it skips. A log's offsets
  * have no gaps, so each batch is compared with its neighbours. `count` is the number of bytes that were read.
  */
 import {

@@ -6,6 +6,7 @@ import { partitionPoint } from '../../../base/collections/partition-point.ts'
 import type { Offset, Term } from '../../../base/ids.ts'
 import { baseOffsetOf } from '../../../protocol/record/record-batch.ts'
 import { type AbortedRange, noneAborted } from '../aborted-range.ts'
+import type { LeaderEpoch } from '../leader-epochs.ts'
 import type { OffsetIndex } from '../segments/offset-index.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { VisibleSpans } from '../visible-spans.ts'
@@ -45,16 +46,21 @@ export interface ReadPlan {
   readonly visibleOnly: boolean
   /**
    * The position of a batch near the read's end, to which the reader may jump without checking each batch header; see
-   * {@link OffsetIndex.indexHint}. It is 0 unless `indexed`, and undefined if the jump could pass a hidden batch.
+   * {@link OffsetIndex.indexHint}. It is 0 unless `indexed`, and undefined if the jump could leave the span.
    */
   readonly indexHint: number | undefined
-  /** The first offset from `offset` on that is hidden or unknown; undefined if there is none below `endOffset`. */
+  /** The first offset from `offset` on that lies in no span; undefined if there is none below `endOffset`. */
   readonly spanEnd?: Offset | undefined
   /**
    * The offset ranges of aborted transactions between `offset` and `endOffset`, sorted by first offset. A
    * read-committed consumer must not get their records. If null, they are loaded from the segment's `.aborted` file.
    */
   readonly aborted: readonly AbortedRange[] | null
+  /**
+   * The terms that the batches must have, as far as the log knows them. If undefined, the reader checks neither terms
+   * nor checksums, because the caller does.
+   */
+  readonly terms: readonly LeaderEpoch[] | undefined
   /** Whether a later segment has more data. If so, the fetch should not wait for more, even if this read is short. */
   readonly continues: boolean
   /** If set, the reader reads nothing and returns a placeholder batch with this term; see {@link planFiller}. */
@@ -88,6 +94,7 @@ export function planRead (
   highWatermark: Offset,
   visibleOnly: boolean,
   aborted: ReadPlan['aborted'],
+  terms: ReadPlan['terms'],
   memory: Uint8Array | undefined,
   memoryPosition: number
 ): ReadPlan {
@@ -118,6 +125,7 @@ export function planRead (
       : indexHintIn(segment.index, position + maxBytes, endOffset, spanEnd),
     spanEnd,
     aborted,
+    terms,
     continues: segment !== newest && segments[index + 1]!.base < endOffset,
     fillerTerm: undefined,
     memory
@@ -159,6 +167,7 @@ export function planFiller (offset: Offset, end: Offset, log: { termAt(offset: O
     visibleOnly: true,
     indexHint: undefined,
     aborted: noneAborted,
+    terms: [],
     continues: false,
     fillerTerm: log.termAt(endOffset - 1 as Offset) ?? 0 as Term,
     memory: undefined

@@ -1,8 +1,8 @@
 /**
- * Tells a log which visible batches a client's read has found outside its known spans. That read had to check their
- * headers anyway, so the log learns about old data without any I/O of its own.
+ * Tells a log which visible batches a client's read has found outside its known spans. That read had to check them
+ * anyway, so the log learns about old data without any I/O of its own.
  */
-import { baseOffsetOf, batchBytesOf, isHidden, nextOffsetOf } from '../../../protocol/record/record-batch.ts'
+import { baseOffsetOf, batchBytesOf, nextOffsetOf } from '../../../protocol/record/record-batch.ts'
 import { spanBytesMin, type Spans } from '../visible-spans.ts'
 import type { ReadLease } from './read-buffers.ts'
 import type { ReadPlan } from './read-plan.ts'
@@ -21,16 +21,16 @@ export function notingSpans (plan: ReadPlan, done: LendDone): LendDone {
   const { spanEnd, fileId, version } = plan
   if (spanEnd === undefined || !plan.visibleOnly || plan.isCold === true || plan.bytes < spanBytesMin) return done
   return (error, lease, position) => {
-    const spans = lease === undefined ? [] : spansOf(lease, plan)
+    const spans = lease === undefined ? [] : spansOf(lease)
     const end = spans.at(-1) ?? 0
     if (end > spanEnd && end <= Math.min(plan.endOffset, plan.highWatermark)) lease!.seen = { fileId, version, spans }
     done(error, lease, position)
   }
 }
 
-function spansOf (lease: ReadLease | SegmentRange, plan: ReadPlan): Spans {
-  if (lease instanceof SegmentRange) return lease.hasJumped ? [] : [plan.offset, lease.nextOffset]
-  return lease.passed === undefined ? spansIn(lease.bytes) : []
+/** A range renews no span, because nothing has checked it. */
+function spansOf (lease: ReadLease | SegmentRange): Spans {
+  return lease instanceof SegmentRange || lease.passed !== undefined ? [] : spansIn(lease.bytes)
 }
 
 /** The read has checked the offsets of these batches, so they skip exactly where it has left others out. */
@@ -41,8 +41,6 @@ function spansIn (bytes: Uint8Array): Spans {
     const start = baseOffsetOf(bytes, at)
     let end = start
     for (; at < bytes.length && baseOffsetOf(bytes, at) === end; at += batchBytesOf(bytes, at)) {
-      // A damaged batch is sent even if it looks hidden.
-      if (isHidden(bytes, at)) return spans
       end = nextOffsetOf(bytes, at)
     }
     // A short read, as at the end of a segment, may join two long spans.

@@ -1,14 +1,12 @@
 /**
- * Finds byte ranges of segment files that the kernel can send to a socket without a copy. Batch headers are read to
- * find the exact range, and any batches in it that a client must not see. If the log knows that there are none, only
- * the headers at both ends are read. If a batch must be omitted, or in any doubt, the caller copies instead.
+ * Finds byte ranges of segment files that the kernel can send to a socket without a copy. Nothing checks their batches,
+ * so a range lies within one of the log's `RecentSpans`. Only the headers at both ends are read, unless some batches
+ * may be aborted. If a batch must be omitted, or in any doubt, the caller copies instead.
  *
  * ```
  *  position   start                                 index hint
  *     [ below | first | ....... not read ......... | batch | batch | too much ]
  * ```
- * A damaged header that is not read reaches the client, as damaged records always do. No CRC covers the base offset, so
- * a client notices a wrong one only if it compares the batch with its neighbours, as the SDK does.
  *
  * A range keeps its file open, so retention, compaction and repair, which unlink or replace files, do not affect it.
  *
@@ -21,7 +19,6 @@ import {
   batchHeaderBytes,
   batchMagic,
   crcOf,
-  isHidden,
   leaderEpochOf,
   magicOf,
   nextOffsetOf
@@ -95,6 +92,8 @@ export class SegmentRanges {
     minOneBatch: boolean
   ): SegmentRange | undefined {
     const { fd } = open.file
+    const { spanEnd = Infinity } = plan
+    if (spanEnd <= plan.offset) return undefined
     const end = plan.position + plan.bytes
     if (fd === undefined || end - position < rangeBytesMin || maxBytes < rangeBytesMin) return undefined
     // Send only committed batches, which never change: the kernel may still read the file after `sendfile` returns.
@@ -130,7 +129,7 @@ export class SegmentRanges {
       if (at === start && base > plan.offset) return undefined
       if (base >= plan.endOffset) break
       if (at + size - start > maxBytes && !(at === start && minOneBatch)) break
-      if ((isHidden(header, 0) && plan.visibleOnly) || aborted?.has(header, 0) === true) return undefined
+      if (nextOffset > spanEnd || aborted?.has(header, 0) === true) return undefined
       last.position = at
       last.nextOffset = nextOffset
       last.term = leaderEpochOf(header, 0)
@@ -150,9 +149,7 @@ export class SegmentRanges {
     // Check that the file holds the whole range by reading its last byte, unless the header after it was just read.
     if (peekedAt < at && this.dependencies.cache.peek(fd, at - 1, 1) === undefined) return undefined
     this.#lent.set(open, lent + 1)
-    const range = new SegmentRange(this, open, start, at - start, last)
-    range.hasJumped = countMax < Infinity
-    return range
+    return new SegmentRange(this, open, start, at - start, last)
   }
 
   released (open: OpenFile): void {
@@ -167,8 +164,6 @@ export class SegmentRanges {
 export class SegmentRange {
   readonly position: number
   readonly length: number
-  /** Whether some of its headers were not read. */
-  hasJumped = false
   readonly #ranges: SegmentRanges
   readonly #open: OpenFile
   readonly #last: LastBatch

@@ -10,6 +10,8 @@
  * A client receives no hidden batches (control batches that only brokers read), and no aborted ones if it reads only
  * committed messages. The batches after an omitted one are moved down in the buffer. If nothing remains, the lease
  * says how far the read got, so that the fetch can continue there.
+ *
+ * A read ends before a batch with a wrong checksum, offset or term, and fails if that is its first.
  */
 import { type Clock, systemClock } from '../../../base/clock.ts'
 import type { Offset } from '../../../base/ids.ts'
@@ -30,7 +32,7 @@ import { type LendDone, notingSpans } from './seen-spans.ts'
 import { type CachedFiles, type SegmentRange, SegmentRanges } from './segment-ranges.ts'
 import { type ReadDone, Reading, slackBytes } from './segment-reading.ts'
 import { segmentPath } from '../segments/segment.ts'
-import { replacedError, StalePlans, stalePosition } from './stale-plans.ts'
+import { isMisplaced, replacedError, StalePlans, stalePosition } from './stale-plans.ts'
 
 const coldFilesMax = 8
 /** The limit on concurrent reads in libuv's pool for one call of {@link SegmentReader.readPieces}. */
@@ -188,7 +190,7 @@ export class SegmentReader {
    */
   failed (error: Error, path: string, plan: ReadPlan, done: ReadDone): void {
     if (this.#stale.explain(error, path, plan)) done(undefined, undefined, stalePosition)
-    else done(error, undefined, 0)
+    else done(isMisplaced(error) ? Object.assign(error, { damagedEnd: -1 }) : error, undefined, 0)
   }
 
   /**

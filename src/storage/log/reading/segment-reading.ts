@@ -7,11 +7,13 @@ import {
   batchHeaderBytes,
   batchMagic,
   isHidden,
+  leaderEpochOf,
   magicOf,
   nextOffsetOf,
   validateStoredBatch
 } from '../../../protocol/record/record-batch.ts'
 import { AbortedBatches } from '../aborted-range.ts'
+import { termLookup } from '../leader-epochs.ts'
 import { endIfDamaged, hasDamagedEnd } from './damaged-offsets.ts'
 import type { OpenFile } from './open-files.ts'
 import { PassedBatches } from './passed-batches.ts'
@@ -35,12 +37,17 @@ const passedBytesMax = 4 << 20
 /** A read for a follower completes its last batch up to this total, which every broker accepts in one message. */
 const completedBytesMax = 31 << 20
 
+export interface ReadError extends Error {
+  /** Set if the file is damaged or lost: the offset after the first wanted batch, or -1 if that is unknown. */
+  readonly damagedEnd?: number
+}
+
 /**
  * The callback of a read. `lease` lends the bytes, and is undefined if there is no batch that fits within `maxBytes`.
  * `position` is where those bytes start in the file, which is useful only if the read omits no batches. It is
  * `stalePosition` if the file was replaced or removed after the read was planned.
  */
-export type ReadDone = (error: Error | undefined, lease: ReadLease | undefined, position: number) => void
+export type ReadDone = (error: ReadError | undefined, lease: ReadLease | undefined, position: number) => void
 
 /** Returns the base offset that the batch at a read's first position must have, or -1 if that is unknown. */
 export function baseAtStart (plan: ReadPlan, position: number): number {
@@ -65,6 +72,7 @@ export class Reading {
   readonly #open: OpenFile
   readonly #plan: ReadPlan
   readonly #aborted: AbortedBatches | undefined
+  readonly #termAt: ReturnType<typeof termLookup> | undefined
   readonly #end: number
   #maxBytes: number
   readonly #minOneBatch: boolean
@@ -101,6 +109,7 @@ export class Reading {
     this.#plan = plan
     const aborted = plan.aborted!
     this.#aborted = aborted.length === 0 ? undefined : new AbortedBatches(aborted)
+    this.#termAt = plan.terms && termLookup(plan.terms)
     this.#position = position
     this.#expected = baseAtStart(plan, position)
     this.#end = end
@@ -148,7 +157,7 @@ export class Reading {
 
   /** Finds the requested whole batches in the bytes that were read. */
   #handle (count: number): void {
-    const { offset, endOffset, visibleOnly } = this.#plan
+    const { offset, endOffset } = this.#plan
     const bytes = this.#buffer!.bytes
     let at = 0
     let size = 0
@@ -169,7 +178,7 @@ export class Reading {
       }
       size = batchBytesOf(bytes, at)
       if (this.#passed !== undefined && baseOffsetOf(bytes, at) !== this.#passed.end) return this.#finishEarly()
-      const damagedEnd = visibleOnly ? endIfDamaged(bytes, at, count, this.#expected) : undefined
+      const damagedEnd = endIfDamaged(bytes, at, count, this.#expected)
       const nextOffset = damagedEnd ?? nextOffsetOf(bytes, at)
       if (nextOffset <= offset) {
         this.#expected = nextOffset
@@ -182,6 +191,7 @@ export class Reading {
         return this.#finish(replacedError(this.#open.key))
       }
       if (baseOffsetOf(bytes, at) >= endOffset) return this.#finish(undefined)
+      if (!this.#hasRightTerm(bytes, at)) return this.#finishDamaged(nextOffset)
       if (!this.#isLeftOut(bytes, at, count)) break
       this.#expected = nextOffset
       this.#passed ??= new PassedBatches(offset)
@@ -196,7 +206,8 @@ export class Reading {
       const wanted = this.#buffer!.sizeClass < 0 ? size : Math.max(size, this.#maxBytes)
       return this.#again(at, Math.min(wanted, this.#end - this.#position - at), true)
     }
-    if (this.#isAborted(bytes, at)) return this.#finishEarly()
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+    if (!this.#isIntact(bytes, at, count, view)) return this.#finishDamaged(nextOffsetOf(bytes, at))
     const start = at
     let end = at
     /**
@@ -207,10 +218,10 @@ export class Reading {
     let lastEnd = at
     let isInSequence = true
     do {
-      if (visibleOnly && at > start && hasDamagedEnd(bytes, at, count)) break
+      if (at > start && hasDamagedEnd(bytes, at, count)) break
       const nextOffset = nextOffsetOf(bytes, at)
       if (!this.#isLeftOut(bytes, at, count)) {
-        if (this.#isAborted(bytes, at)) break
+        if (at > start && !this.#isIntact(bytes, at, count, view)) break
         if (end < at) bytes.copyWithin(end, at, at + size)
         last = end
         end += size
@@ -219,7 +230,7 @@ export class Reading {
       at += size
       if (count - at < batchHeaderBytes || magicOf(bytes, at) !== batchMagic) break
       size = batchBytesOf(bytes, at)
-      isInSequence = !visibleOnly || baseOffsetOf(bytes, at) === nextOffset
+      isInSequence = baseOffsetOf(bytes, at) === nextOffset
     } while (
       isInSequence && size >= batchHeaderBytes && at + size <= count && end + size - start <= this.#maxBytes &&
       baseOffsetOf(bytes, at) < endOffset
@@ -262,8 +273,7 @@ export class Reading {
 
   /**
    * Whether the batch must be omitted for a client, because it is a broker-only control batch or was aborted. One
-   * changed bit can make messages look like either, so a damaged batch is not omitted. If it seems hidden, it is sent,
-   * and fails the client's check. If it seems aborted, it ends the read, because some clients check nothing.
+   * changed bit can make messages look like either, so a damaged batch is not omitted, but ends the read.
    * @returns false also if too little of the batch was read to tell. It is then read whole, and judged again.
    */
   #isLeftOut (bytes: Uint8Array, at: number, count: number): boolean {
@@ -272,12 +282,19 @@ export class Reading {
     if (isHidden(bytes, at)) {
       const hasKey = count - at >= hiddenValueStart
       if (hasKey && looksLikeControl(bytes, at) && nextOffsetOf(bytes, at) <= endOffset) return true
-    } else if (!this.#isAborted(bytes, at)) return false
+    } else if (this.#aborted?.has(bytes, at) !== true) return false
     return validateStoredBatch(bytes, at, count) === BatchFault.none
   }
 
-  #isAborted (bytes: Uint8Array, at: number): boolean {
-    return this.#plan.visibleOnly && this.#aborted?.has(bytes, at) === true
+  #isIntact (bytes: Uint8Array, at: number, count: number, view: DataView): boolean {
+    return this.#termAt === undefined ||
+      (this.#hasRightTerm(bytes, at) && validateStoredBatch(bytes, at, count, view) === BatchFault.none)
+  }
+
+  /** No checksum covers the term. A client would name a wrong one in its next fetch, and then reset its offset. */
+  #hasRightTerm (bytes: Uint8Array, at: number): boolean {
+    const term = leaderEpochOf(bytes, at)
+    return (this.#termAt?.(baseOffsetOf(bytes, at)) ?? term) === term
   }
 
   #again (at: number, wanted: number, exactly: boolean): void {
@@ -290,6 +307,12 @@ export class Reading {
   /** Ends a read at bytes that are not the next batch. Without progress or an error, a client would ask for ever. */
   #finishEarly (): void {
     this.#finish(this.#plan.visibleOnly && this.#passed === undefined ? replacedError(this.#open.key) : undefined)
+  }
+
+  /** Ends a read whose first batch is damaged. If the read has passed other batches, the next one reports that. */
+  #finishDamaged (damagedEnd: number): void {
+    const error = new Error(`${this.#open.key} has a damaged batch at offset ${this.#plan.offset}`)
+    this.#finish(this.#passed === undefined ? Object.assign(error, { damagedEnd }) : undefined)
   }
 
   /** Ends a read that failed or found no batch to return. */

@@ -21,6 +21,9 @@ const filesMax = 1000
 export const replacedError = (path: string): Error =>
   Object.assign(new Error(`${path} does not hold the batches that the log expects`), { code: 'ESTALE' })
 
+/** Whether the file, or a batch in it, is not where the plan says. */
+export const isMisplaced = (error: unknown): boolean => isMissing(error) || errorCode(error) === 'ESTALE'
+
 export class StalePlans {
   readonly #clock: Clock
   /** For each version of a file, the time at which a read first found it missing or replaced, oldest first. */
@@ -32,7 +35,7 @@ export class StalePlans {
 
   /** Whether a read's error means only that its file was replaced or removed after the read was planned. */
   explain (error: unknown, path: string, { fileId, version }: ReadPlan): boolean {
-    if (!isMissing(error) && errorCode(error) !== 'ESTALE') return false
+    if (!isMisplaced(error)) return false
     const key = `${path} ${fileId} ${version}`
     const nowMs = this.#clock.monotonicMs()
     const firstMs = this.#missedMs.get(key) ?? nowMs

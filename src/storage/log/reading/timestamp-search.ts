@@ -17,6 +17,7 @@ import {
 } from '../../../protocol/record/record-batch.ts'
 import { readRecords, RecordError, timestampOf } from '../../../protocol/record/records.ts'
 import { type Disk, ignoreMissing } from '../../disk/disk.ts'
+import { type LeaderEpoch, termLookup } from '../leader-epochs.ts'
 import { segmentSpanMax } from '../segments/offset-index.ts'
 import { walkBatches } from '../recovery/scan.ts'
 import { copyPath, offsetOfName, type Segment, segmentPath } from '../segments/segment.ts'
@@ -36,6 +37,8 @@ interface SegmentView {
   readonly maxTimestamp: number | undefined
   /** The position at which the search begins, if the segment's indexes were in memory. */
   readonly start: number | undefined
+  /** The base offset of the batch at `start`, if it is known. */
+  readonly baseAtStart?: Offset | undefined
 }
 
 export interface TimestampPlan {
@@ -48,6 +51,8 @@ export interface TimestampPlan {
   /** The search ignores records at or above this offset. */
   readonly endOffset: Offset
   readonly segments: readonly SegmentView[]
+  /** The terms that the batches must have, if they are known. */
+  readonly terms?: readonly LeaderEpoch[]
 }
 
 export interface TimestampFound {
@@ -97,18 +102,13 @@ export function planTimestampSearch (
     timestamp,
     startOffset,
     endOffset,
-    segments: searched.map(({ segment, end }) => ({
-      base: segment.base,
-      end,
-      fileId: segment.fileId,
-      size: segment.writtenSize,
-      maxTimestamp: segment.maxTimestamp,
-      start: segment.index === undefined || segment.timeIndex === undefined
-        ? undefined
-        : segment.index.floorPosition(
-          timestamp === Infinity ? segment.maxTimestampOffset : segment.timeIndex.searchStart(timestamp)
-        )
-    }))
+    segments: searched.map(({ segment, end }) => {
+      const { base, fileId, writtenSize: size, maxTimestamp, index, timeIndex } = segment
+      const view = { base, end, fileId, size, maxTimestamp, start: undefined }
+      if (index === undefined || timeIndex === undefined) return view
+      const from = timestamp === Infinity ? segment.maxTimestampOffset : timeIndex.searchStart(timestamp)
+      return { ...view, start: index.floorPosition(from), baseAtStart: index.floorOffset(from) }
+    })
   }
 }
 
@@ -225,7 +225,7 @@ async function findMaxTimestamp (plan: Search): Promise<TimestampFound | undefin
     const found = await findIn({ ...plan, timestamp: best.timestamp }, best.view)
     if (found !== undefined) return found
     best.timestamp = await maxTimestampIn(plan, best.view, best.timestamp)
-    best.view = { ...best.view, start: 0 }
+    best.view = { ...best.view, start: 0, baseAtStart: undefined }
   }
   return undefined
 }
@@ -255,7 +255,8 @@ async function maxTimestampIn (plan: Search, view: SegmentView, below: number): 
 
 async function findIn (plan: Search, view: SegmentView): Promise<TimestampFound | undefined> {
   const { disk, directory, timestamp } = plan
-  let start = view.start
+  const termAt = termLookup(plan.terms ?? [])
+  let { start, baseAtStart: expected } = view
   // The name of a downloaded chunk's file is no offset.
   let next = Math.min(view.base, plan.endOffset - 1) as Offset
   if (start === undefined) {
@@ -263,16 +264,20 @@ async function findIn (plan: Search, view: SegmentView): Promise<TimestampFound 
     if (view.maxTimestamp === undefined && times.lastTimestamp < timestamp && times.count > 0) return undefined
     const index = await readOffsetIndex(disk, directory, view.base, segmentSpanMax)
     start = index.floorPosition(times.searchStart(timestamp))
-    next = index.floorOffset(times.searchStart(timestamp))
+    next = expected = index.floorOffset(times.searchStart(timestamp))
   }
   let found: TimestampFound | undefined
   await walkBatches(disk, segmentPath(directory, view.base, 'log'), start, view.size, (bytes, at) => {
     if (next >= plan.endOffset) return false
+    const [base, term] = [baseOffsetOf(bytes, at), leaderEpochOf(bytes, at)]
+    const isIntact = base === (expected ?? base) && term === (termAt(base) ?? term) &&
+      validateStoredBatch(bytes, at, at + batchBytesOf(bytes, at)) === BatchFault.none
     // Damage below the log's start does not matter, so it must not stop the search.
-    const isIntact = validateStoredBatch(bytes, at, at + batchBytesOf(bytes, at)) === BatchFault.none
-    if (!isIntact && nextOffsetOf(bytes, at) > plan.startOffset) throw new SearchDamage(next)
+    const matters = nextOffsetOf(bytes, at) > plan.startOffset || (expected ?? -1) >= plan.startOffset
+    if (!isIntact && matters) throw new SearchDamage(expected ?? next)
     next = nextOffsetOf(bytes, at) as Offset
-    if (baseOffsetOf(bytes, at) >= plan.endOffset) return false
+    expected = isIntact ? next : undefined
+    if (base >= plan.endOffset) return false
     if (maxTimestampOf(bytes, at) < timestamp || nextOffsetOf(bytes, at) <= plan.startOffset || isControl(bytes, at)) {
       return true
     }

@@ -14,12 +14,11 @@
  * 116 start time of the written segment f64 | 124 crc32c of 0..124 u32
  * 128 visible start f64 | 136 visible end of the high watermark f64 | 144 sequence f64
  * 152 start of the longest hidden run f64 | 160 its end f64, 0: none | 168 crc32c of 128..168 u32
- * 172 crc32c of 176 to the end of the spans u32 | 176 copy of bytes 112..116 | 180 length of the spans u16 | 182 spans
  * ```
  * The log below `durable` was synced. The log below `written` was handed to the operating system, so recovery reports a
  * loss if it ends earlier. Version 0.2 added the fields from byte 116 on, and 0.3 those from 128 on. Earlier versions
- * leave stale data there, so the fields from 128 on are valid only if both sequence fields match. Likewise, those from
- * 172 on, which feature level 17 added, are valid only if the copy matches.
+ * leave stale data there, so the fields from 128 on are valid only if both sequence fields match. Version 0.7 keeps a
+ * cache from byte 172 on, and does without it if those bytes are zeros.
  */
 import { join } from 'node:path'
 import type { SpareFiles, SpareHolder } from '../../disk/spare-files.ts'
@@ -35,8 +34,6 @@ const slotBytes = 512
 const requiredBytes = 116
 const visibleAt = 128
 const visibleEndAt = 172
-const spansAt = 182
-export const spansBytesMax = slotBytes - spansAt
 
 /** A point in the log, given by its exclusive end offset, its segment, and its byte position in that segment. */
 export interface LogPoint {
@@ -71,8 +68,6 @@ export interface CheckpointState {
   readonly visible?: { readonly start: Offset, readonly end: Offset } | undefined
   /** The longest stretch of broker-only batches, saved so that fetches can skip it. Set only along with `visible`. */
   readonly longestRun?: HiddenRun | undefined
-  /** The offsets without hidden batches; see saved-spans.ts. Set only along with `visible`. */
-  readonly spans?: Uint8Array | undefined
 }
 
 export function checkpointPath (directory: string): string {
@@ -193,19 +188,7 @@ function encodeSlot (state: CheckpointState, sequence: number, boot: number): Ui
   view.setFloat64(152, state.longestRun?.start ?? 0)
   view.setFloat64(160, state.longestRun?.end ?? 0)
   view.setUint32(168, crc32cOfRange(encoded, visibleAt, 168, view))
-  encoded.fill(0, visibleEndAt)
-  if (state.spans === undefined) return encoded
-  view.setUint32(176, view.getUint32(112))
-  view.setUint16(180, state.spans.length)
-  encoded.set(state.spans, spansAt)
-  view.setUint32(172, crc32cOfRange(encoded, 176, spansAt + state.spans.length, view))
   return encoded
-}
-
-function spansIn (slot: Uint8Array, view: DataView): Uint8Array | undefined {
-  if (slot.length < slotBytes || view.getUint32(176) !== view.getUint32(112)) return undefined
-  const end = spansAt + view.getUint16(180)
-  return crc32c(slot.subarray(176, end)) === view.getUint32(172) ? slot.subarray(spansAt, end) : undefined
 }
 
 function encodePoint ({ offset, segmentBase, segmentSize }: LogPoint, at: number): void {
@@ -237,8 +220,7 @@ function readSlot (bytes: Uint8Array): { sequence: number, boot: number, state: 
       indexEntries: view.getFloat64(96),
       firstMs: hasFirstMs ? view.getFloat64(116) : undefined,
       visible: hasVisible ? { start: offset(128), end: offset(136) } : undefined,
-      longestRun: hasVisible && offset(160) > 0 ? { start: offset(152), end: offset(160) } : undefined,
-      spans: spansIn(bytes, view)
+      longestRun: hasVisible && offset(160) > 0 ? { start: offset(152), end: offset(160) } : undefined
     }
   }
 }

@@ -161,7 +161,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   const unlogged = await readUnlogged(disk, directory, names)
   const { lost = [], skipped } = recovered
   const knownDamage = { saved: await readDamage(disk, directory, names), replayed: replayDamage, lost, skipped }
-  const visibility = new Visibility(disk, directory, segments, replay?.openTransactions)
+  const visibility = new Visibility(options, segments, replay?.openTransactions)
   await visibility.load(recovered, config.archive?.isEnabled === true ? replay?.archivedEnd?.() : undefined)
   const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0, options.spares, borrowingDisk)
   // After a crash, the epoch file's name may not be durable yet.

@@ -111,12 +111,8 @@ export class DamagedSegments {
   }
 
   #add (damage: LogDamage): void {
-    const { segments, visibility } = this.#files
-    const segment = segments.find(({ base }) => base === damage.segmentBase)
-    if (segment === undefined || this.#found.get(segment)?.offset === damage.offset) return
-    this.#found.set(segment, damage)
-    // Reads must check every header of the segment again.
-    visibility.replaceSpans(segment, [])
+    const segment = this.#files.segments.find(({ base }) => base === damage.segmentBase)
+    if (segment !== undefined && this.#found.get(segment)?.offset !== damage.offset) this.#found.set(segment, damage)
   }
 
   /** Forgets a segment's damage, because its bytes can be read again. Returns false if it has left the log. */

@@ -29,7 +29,6 @@ t.test('a chunk covers whole batches up to its limit, without control batches an
     '0-6: 0,2,4,5'
   ])
   t.equal(summaryOf(open(log.slice(2), 3, 4)), '3-4: ', 'a batch beyond the limit belongs to the next chunk')
-  t.equal(summaryOf(open([log[0]!, log[0]!])), '0-3: 0,2', 'a base offset that goes back is damaged')
 })
 
 t.test('a chunk counts its memory, and stops once it has decompressed 4 MiB', async t => {
@@ -89,7 +88,7 @@ t.test('a reader makes 32 reads in a turn, and backs off after failed ones', asy
   const reader = new ChunkReader(leader.io, leader.settings)
   const starts = range(0, 33).map(index => reader.load(2 * index, 1, noOutbox, 5)?.start)
   t.same([starts.slice(-2), reader.resumeAt, reader.load(64, 1, noOutbox, 6)?.start], [[62, undefined], 6, 64])
-  leader.batches[70]![70]! ^= 1
+  leader.visible.plan = () => undefined
   const retries = [100, 109, 110, 130].map(now => reader.load(70, 1, noOutbox, now) ?? reader.retryAt)
   t.same(retries, [110, 110, 130, 170])
 })

@@ -18,10 +18,12 @@ import { unpooledLease } from '../../../../src/storage/log/reading/read-buffers.
 import { stalePosition } from '../../../../src/storage/log/reading/stale-plans.ts'
 import {
   baseOffsetOf,
+  BatchFault,
   batchHeaderBytes,
   nextOffsetOf,
   setInt32,
-  stamp
+  stamp,
+  validateStoredBatch
 } from '../../../../src/protocol/record/record-batch.ts'
 import { buildBatch, encodeRecords, frameBatch } from '../../../../src/protocol/record/records.ts'
 import { type Outbox, type Reply, undeliverable } from '../../../../src/runtime/actor.ts'
@@ -148,8 +150,9 @@ export class Leader {
       skipped: (_group, offset, reason) => this.reports.push(`${reason} ${offset}`)
     }
     const read: ShareIo['read'] = ({ offset }, _bytesMax, done) => {
+      const batches = this.#read(offset)
       if (this.hasStalePlans) done(undefined, undefined, stalePosition)
-      else done(undefined, unpooledLease(this.#read(offset)), 0)
+      else done(undefined, batches && unpooledLease(batches), 0)
     }
     const { replica, visible, memory } = this
     const isDraining = (): boolean => this.isDraining
@@ -287,8 +290,11 @@ export class Leader {
     return reply
   }
 
-  #read (offset: number): Uint8Array {
-    return Buffer.concat(this.batches.filter(batch => nextOffsetOf(batch, 0) > offset).slice(0, 2))
+  /** Ends before a damaged batch, and fails at one, as the log's reader does. */
+  #read (offset: number): Uint8Array | undefined {
+    const batches = this.batches.filter(batch => nextOffsetOf(batch, 0) > offset).slice(0, 2)
+    const damaged = batches.findIndex(batch => validateStoredBatch(batch, 0, batch.length) !== BatchFault.none)
+    return damaged === 0 ? undefined : Buffer.concat(damaged < 0 ? batches : batches.slice(0, damaged))
   }
 
   #handle (event: Message): void {

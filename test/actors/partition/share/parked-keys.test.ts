@@ -195,9 +195,9 @@ t.test('the second scan pays for the bytes that it has read and passed over', as
 })
 
 t.test('the second scan pauses after a failed read, and for a range that is not readable yet', async t => {
-  const damaged = setUp('a'.repeat(20))
-  damaged.leader.batches[0]![70]! ^= 1
-  t.same([damaged.advance(100, 5), damaged.refill.dueAt(5)], [[], 115])
+  const failing = setUp('a'.repeat(20))
+  failing.leader.visible.plan = () => undefined
+  t.same([failing.advance(100, 5), failing.refill.dueAt(5)], [[], 115])
   const { leader, refill, advance } = setUp('a'.repeat(20))
   leader.visible.visibleEnd = 0
   t.same([advance(100, 5), refill.dueAt(5)], [[], 105])

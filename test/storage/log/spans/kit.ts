@@ -22,16 +22,13 @@ export const messages = (count: number): Uint8Array[] => Array<Uint8Array>(count
 export const update = keyed([{ key: 'k', value }])
 
 export class Machine {
-  disk: FaultyDisk
+  disk = new FaultyDisk({ random: seededRandom(1) })
   host!: LogHost
   config: Partial<LogConfig> = { segmentBytesMax: 500_000, indexIntervalBytes: 8000 }
+  nowMs = 0
   #boots = 0
   #descriptors: DiskFile[] = []
   #sent = new Uint8Array(0)
-
-  constructor (seed = 1) {
-    this.disk = new FaultyDisk({ random: seededRandom(seed) })
-  }
 
   static async with (batches: readonly Uint8Array[]): Promise<Machine> {
     const machine = new Machine()
@@ -41,11 +38,12 @@ export class Machine {
   }
 
   get input (): OpenInput {
-    return { directory, disk: this.disk, config: this.config, bootId: String(this.#boots) }
+    const clock = { wallMs: () => 0, monotonicMs: () => this.nowMs }
+    return { directory, disk: this.disk, config: this.config, bootId: String(this.#boots), clock }
   }
 
   get spans (): number[] {
-    return this.host.log.spans.longest()
+    return this.host.log.spans.current().longest()
   }
 
   async open (): Promise<void> {
@@ -53,12 +51,10 @@ export class Machine {
     this.host = await LogHost.open({ ...this.input, pool })
   }
 
-  /** @param meanwhile  runs while the log is closed */
-  async restart (how: 'stop' | 'kill' | 'power', meanwhile?: () => unknown): Promise<void> {
+  async restart (how: 'stop' | 'kill' | 'power'): Promise<void> {
     if (how === 'stop') await this.host.log.close()
     if (how === 'power') this.#boots++
     this.disk = how === 'power' ? this.disk.crash() : this.disk.kill()
-    await meanwhile?.()
     await this.open()
   }
 

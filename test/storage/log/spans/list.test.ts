@@ -1,10 +1,6 @@
-/** The list of visible spans, and its form in a checkpoint. */
+/** The list of visible spans. */
 import t from 'tap'
-import type { Offset } from '../../../../src/base/ids.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
-import { type CheckpointState, spansBytesMax } from '../../../../src/storage/log/recovery/checkpoint.ts'
-import { decodeSpans, encodeSpans, savedSpansMax } from '../../../../src/storage/log/recovery/saved-spans.ts'
-import { Segment } from '../../../../src/storage/log/segments/segment.ts'
 import { spanBytesMin, spansMax, VisibleSpans } from '../../../../src/storage/log/visible-spans.ts'
 import { firstSeed } from '../../../support/seeds.ts'
 
@@ -42,14 +38,3 @@ t.test('a full list keeps the longest spans, the newest of equal ones, and the l
   t.equal(spans.count, spansMax / 2)
   t.same(spans.longest(3), [0, 9, last - 10, last - 8, last, last + 1])
 })
-
-for (const [distance, count] of [[100, savedSpansMax], [2 ** 44, 20]] as const) {
-  t.test(`a checkpoint has room for ${count} spans of ${distance} offsets`, async t => {
-    const segments = [new Segment(0 as Offset, 0)]
-    const state = { logStartOffset: 0, durable: { segmentBase: 0 } } as CheckpointState
-    const all = Array.from({ length: 4 * savedSpansMax }, (_, index) => index * distance)
-    const spans = encodeSpans(new VisibleSpans(all), segments, state)
-    t.ok(spans.length <= spansBytesMax)
-    t.same(decodeSpans({ ...state, spans }, segments, Infinity), all.slice(-2 * count))
-  })
-}

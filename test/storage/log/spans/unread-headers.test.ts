@@ -12,7 +12,6 @@ const count = 6
 
 t.test('the SDK gets the batches before it, and nothing from there on', async t => {
   const machine = await Machine.with([...Array<Uint8Array>(count - 1).fill(batch), batchOf(1, 10)])
-  await machine.restart('stop')
   const path = segmentPath(directory, 0, 'log')
   const [file, intact] = [await machine.disk.open(path, 'write'), machine.disk.peek(path)]
   const wrong: string[] = []

@@ -20,7 +20,7 @@
  * A fetch that has nothing but storage errors waits like an empty one, because some clients repeat it without a pause.
  */
 import { noActor, noNode, type TopicImage } from '../../../../actors/controller/messages.ts'
-import type { Fetch, Fetched, SpansSeen } from '../../../../actors/partition/messages.ts'
+import type { DamageSeen, Fetch, Fetched, SpansSeen } from '../../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { isUint8Array } from '../../../../base/host/realms.ts'
 import { metrics } from '../../../../runtime/metrics/metrics.ts'
@@ -304,13 +304,14 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   #take (part: FetchPart, reply: Reply): void {
     this.#dropCopy(part)
     if (reply.kind === 'fetched') {
-      const { errorCode, highWatermark, lastStableOffset, logStartOffset, diverging, plan, isDownloading } =
+      const { errorCode, highWatermark, lastStableOffset, logStartOffset, diverging, plan, lacksCopy, isDownloading } =
         reply as Fetched
       part.errorCode = errorCode
       part.highWatermark = highWatermark
       part.lastStableOffset = lastStableOffset
       part.logStartOffset = logStartOffset
       part.mustAsk = false
+      part.lacksCopy = lacksCopy === true
       part.isDownloading = isDownloading === true
       part.diverging = diverging ?? null
       part.readReplica = errorCode === ErrorCode.NONE && this.#mode.rack !== '' ? this.#readReplica(part) : noNode
@@ -540,9 +541,20 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
       if (seen !== undefined) this.#context.gateway.tell<SpansSeen>(part.actor, { kind: 'spans-seen', seen })
       part.lease = lease
       if (lease !== undefined) this.#hasRecords = true
-      if (error !== undefined) part.errorCode = ErrorCode.KAFKA_STORAGE_ERROR
+      if (error !== undefined) this.#failRead(part, plan.offset, error.damagedEnd)
       this.#settle()
     })
+  }
+
+  /**
+   * Clients retry KAFKA_STORAGE_ERROR in silence, and so outlast a repair. They pass CORRUPT_MESSAGE on to their
+   * program, which is right only if no repair can be expected.
+   */
+  #failRead (part: FetchPart, offset: number, damagedEnd: number | undefined): void {
+    const isLasting = damagedEnd !== undefined && part.lacksCopy
+    part.errorCode = isLasting ? ErrorCode.CORRUPT_MESSAGE : ErrorCode.KAFKA_STORAGE_ERROR
+    if (isLasting) part.damagedEnd = damagedEnd
+    if (damagedEnd !== undefined) this.#context.gateway.tell<DamageSeen>(part.actor, { kind: 'damage-seen', offset })
   }
 
   /**
@@ -705,6 +717,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
         // The broker filters out aborted records itself, because some clients drop the wrong ones if given this list.
         abortedTransactions: this.#mode.committedOnly ? none : null,
         preferredReadReplica: readReplica,
+        damagedEnd: part.damagedEnd,
         // This may be a file range. The cast is safe: the encoder writes only its length and passes it on unread.
         records: records as Uint8Array
       })

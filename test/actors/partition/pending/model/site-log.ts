@@ -136,6 +136,7 @@ export class SiteLog implements PendingLog {
       visibleOnly: false,
       indexHint: undefined,
       aborted: [],
+      terms: undefined,
       continues: false,
       fillerTerm: undefined
     }
