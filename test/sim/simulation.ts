@@ -174,8 +174,6 @@ export class Simulation {
     this.#watch = new Watch(world, this.brokers, shape, this.#nemesis, archive && [archive])
     clients.watch = this.#watch.responses
     this.#ledgerOptions = {
-      // The leader's own word counts where there is nobody else, and never will be.
-      trusts: acks => acks === -1 || (acks === 1 && shape.apart),
       onAcknowledged: (topicId, partition, batch) => this.#watch.onAcknowledged(topicId, partition, batch),
       isDeposed: place => this.#watch.isDeposed(place)
     }

@@ -172,7 +172,6 @@ t.test('a transaction of which there is a part', async t => {
       all,
       keys,
       tell: () => {},
-      trusts: () => true,
       isDeposed: () => false,
       onAcknowledged: () => {}
     })

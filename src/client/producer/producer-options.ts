@@ -72,8 +72,8 @@ export interface ProducerOptions<Key = Bytes, Value = Bytes>
   /**
    * Which replicas must acknowledge a message before `send` resolves. `all`, the default, waits for a majority of
    * the replicas, or for `min.insync.replicas` if that is more, and is the only mode that stores each message exactly
-   * once. `leader` waits for the partition's leader. `none` does not wait, so losses go unreported. Transactions always
-   * use `all`.
+   * once. `leader` waits for a majority too, but ignores `min.insync.replicas`. `none` does not wait, so losses go
+   * unreported. Transactions always use `all`.
    */
   readonly acks?: Acks | undefined
   /**

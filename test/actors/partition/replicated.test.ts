@@ -31,19 +31,17 @@ async function done (cluster: PartitionCluster, problems: string[] = []): Promis
   await cluster.close()
 }
 
-t.test("acks=all waits for a majority, acks=1 for the leader's disk, and acks=0 does not wait", async t => {
+t.test('acks=all and acks=1 wait for a majority, and acks=0 does not wait', async t => {
   const { cluster, leader, one, other } = await setUp()
   cutOff(cluster, one, other)
   const [none, own, all] = [0, 1, -1].map(acks => cluster.produce(leader, ['x'], { acks })) as [number, number, number]
   t.match(cluster.respond(leader, none), { kind: 'appended', errorCode: 0, baseOffset: 3 }, 'at once')
-  t.equal(cluster.respond(leader, own), undefined)
-  await cluster.run(5)
-  t.match(cluster.respond(leader, own), { errorCode: 0, baseOffset: 4 })
-  t.equal(leader.replica.highWatermark, 3)
   await cluster.run(100)
-  t.equal(cluster.respond(leader, all), undefined)
+  t.same([leader.log.durableEndOffset, leader.replica.highWatermark], [6, 3])
+  t.same([cluster.respond(leader, own), cluster.respond(leader, all)], [undefined, undefined])
   cluster.links.apart.delete(one.member)
   await cluster.until(() => cluster.respond(leader, all) !== undefined, 'it is committed')
+  t.match(cluster.respond(leader, own), { errorCode: 0, baseOffset: 4 })
   t.match(cluster.respond(leader, all), { errorCode: 0, baseOffset: 5, logStartOffset: 0 })
   t.ok(leader.replica.highWatermark >= 6)
   await done(cluster)
@@ -105,8 +103,10 @@ t.test('min.insync.replicas above the majority: with too few in sync acks=all is
   await cluster.run(3000)
   t.equal(cluster.respond(leader, cluster.produce(leader, ['y'])).errorCode, ErrorCode.NOT_ENOUGH_REPLICAS)
   t.equal(leader.log.logEndOffset, 4)
-  const own = cluster.produce(leader, ['z'], { acks: 1 })
-  await cluster.until(() => cluster.respond(leader, own)?.errorCode === 0, 'others need no more than the leader')
+  for (const attempt of ['a batch', 'its retry']) {
+    const own = cluster.produce(leader, ['z'], { acks: 1, producerId: 1, producerEpoch: 0, baseSequence: 0 })
+    await cluster.until(() => cluster.respond(leader, own)?.errorCode === 0, `${attempt} with acks=1 needs a majority`)
+  }
   cluster.links.apart.clear()
   await cluster.until(() => cluster.respond(leader, waits)?.errorCode === 0, 'three have it')
   await cluster.until(() => leader.replica.inSync().length === 3, 'they are in sync')

@@ -15,8 +15,6 @@ export type OnAcknowledged = (topicId: string, partition: number, batch: Acknowl
 
 export interface LedgerOptions {
   readonly onAcknowledged: OnAcknowledged
-  /** Whether an acknowledgement of such a request means that the batch stays. */
-  readonly trusts: (acks: number) => boolean
   /** Whether the replica believes to lead, while another one leads in a newer term. */
   readonly isDeposed: (place: Place) => boolean
 }
@@ -39,10 +37,6 @@ export class Ledger {
   get operations (): number {
     const { ok, failed, unknown } = this.counts
     return ok + failed + unknown
-  }
-
-  trusts (acks: number): boolean {
-    return this.#options.trusts(acks)
   }
 
   acknowledged (topicId: string, partition: number, batch: Acknowledged): void {

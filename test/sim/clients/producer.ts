@@ -158,7 +158,7 @@ class Identity {
 
   /** @returns false: there is no room now */
   sendNext (): boolean {
-    if (!this.#options.ledger.trusts(this.#options.acks) && this.#next > 0) {
+    if (this.#options.acks === 0 && this.#next > 0) {
       this.#number = this.#options.ledger.history.addProducer({ atomic: true })
       this.#next = 0
     }
@@ -251,13 +251,11 @@ class Identity {
               batch.count - 1
             } more at ${response.baseOffset} of ${this.#client.topic}/${batch.partition}`
         )
-        if (this.#options.acks === -1) {
-          this.#options.ledger.acknowledged(this.#client.topicId, batch.partition, {
-            baseOffset: response.baseOffset,
-            bytes: batch.bytes
-          })
-        }
-        return this.#settle(batch, this.#options.ledger.trusts(this.#options.acks) ? 'ok' : 'info', response.baseOffset)
+        this.#options.ledger.acknowledged(this.#client.topicId, batch.partition, {
+          baseOffset: response.baseOffset,
+          bytes: batch.bytes
+        })
+        return this.#settle(batch, 'ok', response.baseOffset)
       case ErrorCode.DUPLICATE_SEQUENCE_NUMBER:
         return this.#settle(batch, 'ok', -1)
       case ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER:

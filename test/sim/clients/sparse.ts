@@ -59,7 +59,7 @@ export class Sparse {
     this.#deleter = client('deleter')
     const { world } = this.#asker
     // The broker rewrites a batch with delayed messages, so acknowledged batches cannot be compared with the log.
-    const unchecked = { trusts: () => true, onAcknowledged: () => {}, isDeposed: watch.isDeposed.bind(watch) }
+    const unchecked = { onAcknowledged: () => {}, isDeposed: watch.isDeposed.bind(watch) }
     const ledger = this.#ledger = new Ledger(world, unchecked)
     const partitions = [...Array(this.#shape.partitions).keys()]
     const keys = partitions.map(partition => ledger.history.addKey(`${sparseTopic}/${partition}`))

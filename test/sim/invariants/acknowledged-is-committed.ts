@@ -1,6 +1,4 @@
-/**
- * A write that is acknowledged to its client, with acks=all, is committed by then: the very batch, at the very offset.
- */
+/** A write that is acknowledged to its client is committed by then: the very batch, at the very offset. */
 import { crcOf, maxTimestampOf, setMaxTimestamp } from '../../../src/protocol/record/record-batch.ts'
 import { type Entry, entryAt, type GroupView } from '../group-view.ts'
 import type { Acknowledged, Invariant, Violate } from '../invariant.ts'

@@ -12,9 +12,10 @@
  * `unshare`, `nsenter` and `ip`. Otherwise it uses proxies, which cannot cut off clients.
  *
  * Each round starts three brokers with 6 partitions, 3 replicas and `min.insync.replicas` 2, and runs idempotent
- * `acks=all` producers and readers. While a majority is up, each partition must acknowledge a write every 20 s. After
- * the faults, all replicas must be in sync within a minute, the history must pass the checker, every broker must exit
- * with 0, and the logs on disk must match. After compaction, each replica's files must give the acknowledged table.
+ * producers, with `acks=all` or `acks=1`, and readers. While a majority is up, each partition must acknowledge a write
+ * every 20 s. After the faults, all replicas must be in sync within a minute, the history must pass the checker, every
+ * broker must exit with 0, and the logs on disk must match. After compaction, each replica's files must give the
+ * acknowledged table.
  *
  * `test/system/cluster/checker.ts` searches the clients' history for records that are lost, duplicated, reordered or invented,
  * and for readers that skip or go back. It uses the anomaly names of Jepsen's Kafka workload, where `int-` means within

@@ -112,9 +112,10 @@ export class Appends {
   readonly #replica: Replica
   readonly #state: PartitionState
   readonly #counts: AppendCounts
-  /** Appends with acks=all wait here for the Raft commit. Appends with acks=1 wait in `#waitingForDisk`. */
+  /** Appends wait here for the Raft commit. */
   readonly #waiting = new WaitingAppends()
-  readonly #waitingForDisk = new WaitingAppends()
+  /** Those with acks=all may need more copies than a majority, and must not hold up the others meanwhile. */
+  readonly #waitingForCopies = new WaitingAppends()
   readonly #joins: Joins
   readonly #returning: ReturningProducers
   readonly #reused = new ReusedSequences()
@@ -149,7 +150,7 @@ export class Appends {
   }
 
   get waitingCount (): number {
-    return this.#waiting.count + this.#waitingForDisk.count + this.#joins.count + this.#toUnpack.count
+    return this.#waiting.count + this.#waitingForCopies.count + this.#joins.count + this.#toUnpack.count
   }
 
   /** How many of those wait for the transaction coordinator. */
@@ -158,6 +159,7 @@ export class Appends {
   }
 
   receive (append: Append, out: Outbox, now: number): void {
+    if (append.acks !== -1 && isTransactional(append.records, 0)) append = { ...append, acks: -1 }
     if (!this.#toUnpack.takes(append, out, now)) this.#check(append, out, now)
   }
 
@@ -231,13 +233,13 @@ export class Appends {
     const storedCount = recordCount - duplicateCount
     this.#counts.add(storedCount, batch.length, delayed?.undelayedCount ?? storedCount)
 
-    const acks = inTransaction ? -1 : append.acks
+    const { acks } = append
     const replyOffset = repeated?.original?.baseOffset ?? baseOffset
     if (acks === 0) return this.#respond(out, append.replyTo, append.correlation, ErrorCode.NONE, replyOffset)
     if (delayed?.hasDue === true) {
-      return this.#respondDelivered({ ...append, acks }, { baseOffset, lastOffset: end - 1, appendTimeMs }, out, now)
+      return this.#respondDelivered(append, { baseOffset, lastOffset: end - 1, appendTimeMs }, out, now)
     }
-    const waiting = acks === 1 ? this.#waitingForDisk : this.#waiting
+    const waiting = acks === -1 ? this.#waitingForCopies : this.#waiting
     waiting.push(end, replyOffset, append.replyTo, append.correlation, duplicateCount, appendTimeMs)
   }
 
@@ -357,10 +359,11 @@ export class Appends {
     duplicateCount: number,
     out: Outbox
   ): void {
-    if (acks === 0 || lastOffset < this.#acknowledgedEnd()) {
+    if (acks === 0 || lastOffset < this.#acknowledgedEnd(acks)) {
       this.#respond(out, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount, appendTimeMs)
     } else {
-      this.#waiting.push(this.#replica.log.logEndOffset, baseOffset, replyTo, correlation, duplicateCount, appendTimeMs)
+      const waiting = acks === -1 ? this.#waitingForCopies : this.#waiting
+      waiting.push(this.#replica.log.logEndOffset, baseOffset, replyTo, correlation, duplicateCount, appendTimeMs)
     }
   }
 
@@ -403,7 +406,7 @@ export class Appends {
 
   #problem ({ records, acks, transaction }: Append, limits: PartitionConfig, now: number): number | AppendRejection {
     const inTransaction = isTransactional(records, 0)
-    const problem = this.#logProblem(records, inTransaction ? -1 : acks, limits)
+    const problem = this.#logProblem(records, acks, limits)
     if (problem !== ErrorCode.NONE) return problem
     const fault = validateBatch(records, 0, records.length)
     if (fault !== BatchFault.none) return errorOfFault(fault)
@@ -420,7 +423,7 @@ export class Appends {
     const problem = this.writeProblem()
     if (problem !== ErrorCode.NONE) return problem
     if (pending.isShortOfSpace || (tiering.archiver?.neededBytes ?? 0) > 0) return ErrorCode.KAFKA_STORAGE_ERROR
-    if (acks === -1 && (placed.isStuck || this.#lacksReplicas(limits))) {
+    if ((acks !== 0 && placed.isStuck) || (acks === -1 && this.#lacksReplicas(limits))) {
       return ErrorCode.NOT_ENOUGH_REPLICAS
     }
     if (records.length > limits.batchBytesMax) return tooLarge(records.length, limits.batchBytesMax)
@@ -441,14 +444,14 @@ export class Appends {
   /** Leader only: acknowledges the appends whose batches now satisfy their `acks` setting. */
   acknowledge (out: Outbox): void {
     this.#out = out
-    if (this.#waitingForDisk.count > 0) this.#waitingForDisk.take(this.#replica.log.durableEndOffset, this.#committed)
-    if (this.#waiting.count > 0) this.#waiting.take(this.#acknowledgedEnd(), this.#committed)
+    if (this.#waiting.count > 0) this.#waiting.take(this.#acknowledgedEnd(1), this.#committed)
+    if (this.#waitingForCopies.count > 0) this.#waitingForCopies.take(this.#acknowledgedEnd(-1), this.#committed)
     this.#out = undefined
   }
 
-  /** An append with acks=all may be acknowledged once all its records are below this offset. */
-  #acknowledgedEnd (): Offset {
-    return this.#replica.acknowledgedEnd(this.#options.limits().minInsyncReplicas)
+  /** An append may be acknowledged once all its records are below this offset. A failover could undo any other. */
+  #acknowledgedEnd (acks: number): Offset {
+    return this.#replica.acknowledgedEnd(acks === -1 ? this.#options.limits().minInsyncReplicas : 1)
   }
 
   readonly #committed = (
@@ -466,7 +469,7 @@ export class Appends {
     const fail = (replyTo: ActorId, correlation: number): void =>
       this.#respond(out, replyTo, correlation, ErrorCode.NOT_LEADER_OR_FOLLOWER, -1)
     this.#waiting.take(Infinity, fail)
-    this.#waitingForDisk.take(Infinity, fail)
+    this.#waitingForCopies.take(Infinity, fail)
     this.#matches = undefined
     this.#joins.deposed(out)
     this.#toUnpack.rejectAll(ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
@@ -528,7 +531,7 @@ export class Appends {
 
   checkInvariants (logEnd: number): void {
     this.#waiting.checkInvariants(logEnd)
-    this.#waitingForDisk.checkInvariants(logEnd)
+    this.#waitingForCopies.checkInvariants(logEnd)
     this.#joins.checkInvariants()
     this.#toUnpack.checkInvariants()
     assert(
