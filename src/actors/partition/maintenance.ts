@@ -19,6 +19,7 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { Pending } from './pending/pending.ts'
 import { fileAborted } from './transactions/aborted-filing.ts'
 import type { Tiering } from './archive/tiering.ts'
+import type { ProducerQuota } from './writing/producer-quota.ts'
 import type { BatchCheck } from './writing/batch-check.ts'
 import type { Compaction } from './cleanup/compaction.ts'
 import type { Deletions } from './cleanup/deletions.ts'
@@ -73,6 +74,7 @@ export interface MaintenanceOptions extends Dates {
   readonly compaction: Compaction
   readonly tiering: Tiering
   readonly check: BatchCheck
+  readonly quota: ProducerQuota
   readonly checkpoints: CheckpointThrottle | undefined
   readonly tableMemory?: TableMemory | undefined
   readonly limits: () => PartitionConfig
@@ -217,6 +219,7 @@ export class Maintenance {
     if (log.logEndOffset !== this.#endSeen) {
       this.#endSeen = log.logEndOffset
       this.#written = true
+      this.#options.quota.logEnded(this.#endSeen, now)
     }
     if (this.#isScheduled) return
     const isWaiting = log.needsMaintenance || this.#deletions.isWaiting || this.#canSaveSnapshot() ||
@@ -369,9 +372,10 @@ export class Maintenance {
 
   /** Expires old segments and producer state. Returns false if a segment must stay until a snapshot covers it. */
   #applyRetention (out: Outbox, now: number, recentFrom = this.#recentFrom(now)): boolean {
-    const { state, check } = this.#options
+    const { state, check, quota } = this.#options
     check.readClock(now)
     state.producers.expire(expiryMsOf(this.#options, now, producerIdleMsMax) - producerIdleMsMax, recentFrom)
+    quota.trim(now)
     state.dedup?.expire(expiryMsOf(this.#options, now, state.dedup.ttlMs))
     const { log } = this.#replica
     state.transactions?.forgetBefore(log.logStartOffset)

@@ -11,6 +11,7 @@ import type { QueueCounts } from './jobs/leader-queue.ts'
 import type { PendingJobs } from './jobs/pending-jobs.ts'
 import type { Maintenance } from './maintenance.ts'
 import type { ArchiveStatus, PartitionConfig } from './messages.ts'
+import type { ProducerQuota } from './writing/producer-quota.ts'
 import type { PartitionState } from './partition-state.ts'
 import { nothingPending, type PendingMessages, type PendingSize } from './pending/pending-messages.ts'
 import type { Pending } from './pending/pending.ts'
@@ -24,6 +25,7 @@ interface MeasuredParts {
   readonly placed: PlacedReplica
   readonly state: PartitionState
   readonly stateMemory: Admission
+  readonly quota: ProducerQuota
   readonly limits: () => PartitionConfig
   readonly pending: Pending
   /** One of these two is the same object as `pending`. */
@@ -65,8 +67,8 @@ export class PartitionMeasures {
     jobs?.measureLimits(report)
   }
 
-  measureQuotas ({ replyTo, correlation }: MeasureQuotas, out: Outbox): void {
-    const { placed, jobs, pending, state, stateMemory: { topic = '', quotas } } = this.#parts
+  measureQuotas ({ replyTo, correlation }: MeasureQuotas, out: Outbox, now: number): void {
+    const { placed, jobs, pending, stateMemory: { topic = '', quotas } } = this.#parts
     const used = new Map<string, QuotaUse>()
     const report: ReportUse = ({ name, limits }, kind, amount) => {
       const key = `${kind} ${name}`
@@ -75,7 +77,7 @@ export class PartitionMeasures {
     const isKnown = placed.leads && (jobs?.measureQuotas(report) ?? pending.isLoaded)
     for (const quota of jobs === undefined ? quotas?.().matching(topic) ?? [] : []) {
       report(quota, 'waitingMessages', this.pendingSize.messages)
-      report(quota, 'producers', state.producers.size)
+      if ('producers' in quota.limits) report(quota, 'producers', this.#parts.quota.used(now))
     }
     for (const [tube, count] of this.scheduleStatus?.countByTube ?? []) {
       for (const quota of quotas?.().matching(tube || topic) ?? []) report(quota, 'schedules', count)

@@ -25,7 +25,7 @@ export interface PrefixLimits<Amount = number> {
   readonly partitions?: Amount | undefined
   /** The delayed and half messages of each partition of a matching topic. */
   readonly waitingMessages?: Amount | undefined
-  /** The idempotent producers that have written to each partition of a matching topic within a day. */
+  /** The idempotent producers that have written to each partition of a matching topic within ten minutes. */
   readonly producers?: Amount | undefined
   /** The matching consumer groups of each of the 16 coordinators, over which groups are spread evenly. */
   readonly groups?: Amount | undefined

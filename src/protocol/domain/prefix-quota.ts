@@ -62,7 +62,7 @@ const ownRemedies: Partial<Record<QuotaKind, string>> = {
   results: 'wait until some expire',
   partitions: 'delete topics',
   schedules: 'delete some',
-  producers: 'reuse producers (an idle one counts for a day)',
+  producers: 'reuse producers (an idle one counts for ten minutes)',
   groups: 'delete some',
   jobKeys: 'finish their jobs (under a keyRate, a key counts until it has earned back its starts)'
 }

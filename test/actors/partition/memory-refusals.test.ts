@@ -6,8 +6,11 @@ import {
   StateMemory,
   type StateMemoryOptions
 } from '../../../src/actors/common/state-memory.ts'
+import { retentionTiming } from '../../../src/actors/partition/maintenance.ts'
+import { arrivalStepMs, idleMsMin } from '../../../src/actors/partition/writing/producer-quota.ts'
 import type { MemberId } from '../../../src/base/ids.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import type { QuotaSet } from '../../../src/protocol/domain/prefix-quota.ts'
 import { EntryWriter } from '../../../src/storage/pending/entries.ts'
 import { votersOnly } from '../../../src/replication/raft/configuration.ts'
 import { stamp } from '../../../src/protocol/record/record-batch.ts'
@@ -34,6 +37,7 @@ function memoryOf (t: Test) {
   const memory = {
     fullness: 'room' as Fullness,
     brokers: [] as ReturnType<StateMemoryOptions['brokers']>,
+    quotas: undefined as QuotaSet | undefined,
     usableBytes: 3000,
     now: 0,
     refusals: 0
@@ -42,6 +46,7 @@ function memoryOf (t: Test) {
     self: { member: 1 as MemberId, name: 'one' },
     memory,
     brokers: () => memory.brokers,
+    quotas: () => memory.quotas,
     monotonicMs: () => memory.now,
     onRefusal: () => memory.refusals++
   }).of({ configuration: { ...votersOnly([1, 2] as MemberId[]), learners: [3 as MemberId] } })
@@ -275,4 +280,69 @@ t.test("another broker's shortage counts for reused sequences as soon as it can 
   const { memory, stateMemory } = memoryOf(t)
   memory.brokers = [{ member: 4 as MemberId, name: 'four', fullness: 'full' }]
   t.ok(stateMemory.isShortAnywhere!())
+})
+
+/** Returns a partition under a quota for producers, whose date `skip` advances. */
+async function limited (t: Test, producers: number) {
+  let skippedMs = 0
+  const { memory, stateMemory } = memoryOf(t)
+  memory.quotas = { version: 1, quotas: [{ name: '*', limits: { producers } }] }
+  const wallMs = (now: number): number => startMs + now + skippedMs
+  const { cluster, leader } = await setUp({ initial: [1, 2, 3], partition: { stateMemory, wallMs, expiryMs: wallMs } })
+  t.teardown(async () => await done(cluster))
+  const send = async (producerId: number, baseSequence = 0, timestamp = startMs + skippedMs): Promise<number> => {
+    const records = buildBatch({ records: [{ value: 'x' }], timestamp, producerId, producerEpoch: 0, baseSequence })
+    return (await cluster.call(await cluster.elected(), { kind: 'append', acks: -1, records })).errorCode
+  }
+  const begin = async (producerId: number, id: string, number: number): Promise<number> => {
+    const correlation = cluster.write(leader, { producerId, id, adds: true })
+    cluster.join(leader, number)
+    return await cluster.errorOf(leader, correlation)
+  }
+  const known = (node = leader): number[] => node.state.describeProducers().map(({ producerId }) => producerId)
+  return { cluster, leader, send, begin, known, skip: (ms: number) => (skippedMs += ms) }
+}
+const startMs = 1_700_000_000_000
+const idleMs = idleMsMin + arrivalStepMs
+
+t.test('at the quota, the longest-idle producer without an open transaction gives way on every replica', async t => {
+  const { cluster, send, begin, known, skip } = await limited(t, 3)
+  t.same([await begin(1, 'open', 1), await send(2), await send(3), await send(2, 1)], [NONE, NONE, NONE, NONE])
+  skip(idleMsMin / 2)
+  t.equal(await send(4), RETRY)
+  skip(idleMsMin)
+  t.same([await send(4), known()], [NONE, [1, 2, 4]])
+  await cluster.run(retentionTiming.checkMs)
+  for (const follower of cluster.followers) t.same(known(follower), [1, 2, 4])
+  t.same([await send(5), await send(3, 1)], [NONE, RETRY])
+  skip(idleMs)
+  t.same([await send(3, 1), await send(3, 1)], [RETRY, NONE], 'a forgotten producer goes on with its sequence')
+})
+
+t.test('a producer that sends old timestamps is not idle', async t => {
+  const { send, skip } = await limited(t, 1)
+  await send(1, 0, startMs - idleMs)
+  t.equal(await send(2), RETRY)
+  skip(idleMs)
+  await send(1, 1, startMs - idleMs)
+  t.equal(await send(2), RETRY)
+})
+
+t.test('after a restart, the producers that were idle before it give way at once', async t => {
+  const { cluster, send, skip } = await limited(t, 2)
+  await send(1)
+  skip(idleMs)
+  await send(2)
+  for (const node of cluster.live) await node.stop()
+  for (const node of cluster.nodes.values()) node.start()
+  t.same([await send(3), await send(4)], [NONE, RETRY])
+})
+
+t.test("a transactional id's new producer id takes the place of its old one", async t => {
+  const { cluster, leader, begin, known } = await limited(t, 1)
+  t.equal(await begin(7, 'shop', 1), NONE)
+  cluster.mark(leader, 1)
+  await cluster.run(100)
+  t.equal(await begin(8, 'other', 1), RETRY)
+  t.same([await begin(9, 'shop', 2), known()], [NONE, [9]])
 })

@@ -43,6 +43,7 @@ import { Joins, type JoinsOptions } from '../transactions/joins.ts'
 import type { TransactionMetrics } from '../transactions/markers.ts'
 import type { Append, Appended, PartitionConfig } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
+import type { ProducerQuota } from './producer-quota.ts'
 import { ReturningProducers } from './returning-producers.ts'
 import { contentOf, mayBeFromKafkaJs, ReusedSequences } from './reused-sequences.ts'
 import type { Tiering } from '../archive/tiering.ts'
@@ -60,6 +61,7 @@ export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'>,
   readonly rejections: ConfirmedRejections
   readonly check: BatchCheck
   readonly memory: Admission
+  readonly quota: ProducerQuota
   readonly metrics: AppendMetrics & TransactionMetrics
   readonly limits: () => PartitionConfig
   /** The maximum number of unflushed bytes. Further batches are rejected with a retriable error. */
@@ -283,10 +285,14 @@ export class Appends {
 
   /** Returns whether memory and quotas allow the batch's state. If not, this method sends the rejection. */
   #hasMemory (append: Append, out: Outbox, now: number): boolean {
-    const { memory, limits } = this.#options
+    const { memory, quota, limits } = this.#options
     if (memory.shortage() === undefined && !memory.quotas?.().quotas.length) return true
-    const refusal = batchRefusal(append.records, this.#state, memory, limits().holdsFailures)
-    if (refusal === undefined) return true
+    const hasPlace = quota.makeRoom(append, now)
+    const refusal = batchRefusal(append.records, this.#state, memory, hasPlace, limits().holdsFailures)
+    if (refusal === undefined) {
+      quota.admitted(append)
+      return true
+    }
     this.#refusedAt = now
     this.#reject(append, { ...appendRejection(AppendProblem.none), ...refusal }, out)
     return false
@@ -543,17 +549,20 @@ export class Appends {
 
 /**
  * Finds the state that a client's batch would add to a partition, and asks whether memory and quotas allow it.
+ * @param hasPlace  whether the quota for producers does not apply
  * @param drains  whether the topic takes the retries or dead letters of a consumer
  */
 function batchRefusal (
   records: Uint8Array,
   { producers, transactions, dedup }: PartitionState,
   memory: Admission,
+  hasPlace: boolean,
   drains = false
 ): MemoryRefusal | undefined {
   const id = producerIdOf(records, 0)
   if (id >= 0 && !producers.hasSequence(id)) {
-    const quota = { kind: 'producers', usedOf: () => producers.size, added: 1, drains } as const
+    const usedOf = (): number => producers.countBeside(id)
+    const quota = hasPlace ? undefined : { kind: 'producers', usedOf, added: 1, drains } as const
     const refusal = memory.refusal('producers', { table: producers, held: producers.size, added: 1, drains, quota })
     if (refusal !== undefined) return refusal
   }

@@ -80,6 +80,9 @@ function producerBefore (producer: Producer, end: number): Producer | undefined 
 const lastOf = ({ batches, floor }: Producer): Pick<Batch, 'lastSequence' | 'lastOffset'> | undefined =>
   batches.at(-1) ?? floor
 
+const endOf = (producer: Producer): number =>
+  Math.max(lastOf(producer)?.lastOffset ?? -1, producer.ended?.offset ?? -1) + 1
+
 /** Forgets the commit and abort records below `end`, except the newest. The log is never truncated below `end`. */
 function forgetSettled (producer: Producer, end: number): void {
   const settled = lastBelow(producer.ended, end)
@@ -337,6 +340,15 @@ export class ProducerState {
     )
   }
 
+  has (producerId: number): boolean {
+    return this.#producers.slotOf(producerId) !== -1
+  }
+
+  /** Counts the other producers. This one may be known without a batch, from the abort of a refused transaction. */
+  countBeside (producerId: number): number {
+    return this.size - Number(this.has(producerId))
+  }
+
   /** Whether this partition knows the last sequence number that the producer wrote. */
   hasSequence (producerId: number): boolean {
     const producer = this.#producers.get(producerId)
@@ -402,6 +414,27 @@ export class ProducerState {
     }
     this.#forget(gone)
     table.packIdle()
+  }
+
+  /**
+   * Returns the ids of the idle producers that have no open transaction, the longest idle first.
+   * @param isIdle  gets an offset after the start of a producer's last batch or marker, and at most at its end
+   */
+  idle (isIdle: (end: number, lastTimestamp: number) => boolean): number[] {
+    const table = this.#producers
+    const found: Array<{ readonly id: number, readonly end: number }> = []
+    for (let slot = 0; slot < table.size; slot++) {
+      const [id, stableFrom] = [table.id(slot), table.stableFrom(slot)]
+      const end = stableFrom < Infinity ? stableFrom : endOf(table.peek(slot))
+      if (isIdle(end, table.lastTimestamp(slot)) && !this.#isOpen(id)) found.push({ id, end })
+    }
+    return found.sort((a, b) => a.end - b.end).map(({ id }) => id)
+  }
+
+  /** Forgets these producers as if they had expired, except those with an open transaction. */
+  forget (ids: readonly number[]): void {
+    const slots = ids.filter(id => this.has(id) && !this.#isOpen(id)).map(id => this.#producers.slotOf(id))
+    this.#forget(slots.sort((a, b) => a - b))
   }
 
   /** Call it when this replica has skipped part of the log, because any producer's state may be outdated then. */

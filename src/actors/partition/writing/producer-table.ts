@@ -80,9 +80,17 @@ export class ProducerTable<Producer extends { readonly lastTimestamp: number }> 
   lastTimestamp (slot: number): number {
     return this.#isPacked(slot) ? this.#number(slot, timestampAt) : this.peek(slot).lastTimestamp
   }
+  /** Returns the slot of a producer, or -1. */
+  slotOf (id: number): number {
+    return this.#byId.find(id)
+  }
+  /** Returns a packed producer's {@link Packing.stableFrom}, and Infinity for an active one. */
+  stableFrom (slot: number): number {
+    return this.#isPacked(slot) ? this.#number(slot, stableAt) : Infinity
+  }
   /** Whether the producer is packed, and would be the same if the log ended at `end`. */
   isStable (slot: number, end: number): boolean {
-    return this.#isPacked(slot) && this.#number(slot, stableAt) <= Math.min(end, Number.MAX_VALUE)
+    return this.stableFrom(slot) <= Math.min(end, Number.MAX_VALUE)
   }
   /** Returns a packed producer's bytes, which are valid until the table changes. */
   packed (slot: number): Uint8Array {
