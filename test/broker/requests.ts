@@ -76,7 +76,7 @@ export async function deleteTopic (client: RawClient, name: string): Promise<num
   return errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && mayBeRepeated ? ErrorCode.NONE : errorCode
 }
 
-/** Retention would delete a batch with an old date during a slow test. One date keeps equal batches equal. */
+/** One date keeps equal batches equal. */
 export const batchTimestampMs = Date.now()
 
 /** A batch of these values, or of what `more` says. */

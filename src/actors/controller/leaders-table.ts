@@ -26,6 +26,8 @@ export interface Leadership {
   readonly stalledOn?: MemberId
   /** The offset of the newest committed deletion of records, for the followers that are out of sync. */
   readonly deletedEnd?: number
+  /** Where the leader's files begin, for the retention of its followers. Brokers of 0.7.0 ignore it. */
+  readonly firstOffset?: number
   /** Set once `leader` has stepped down. The other fields then describe the end of its term. */
   readonly isWithdrawn?: true
 }
@@ -55,6 +57,7 @@ export class LeadersTable {
     if (!Number.isInteger(partition) || partition < 0 || partition >= this.#partitionsMax) return false
     const { term, leader, inSync, voters, joint, generation, saidAt, thread, stalledOn, deletedEnd, isWithdrawn } =
       report
+    const { firstOffset } = report
     const partitions = this.#partitionsOf(topicId)
     const known = partitions[partition]
     if (known !== undefined && (term < known.term || (term === known.term && saidAt < known.saidAt))) return false
@@ -68,12 +71,13 @@ export class LeadersTable {
       saidAt,
       thread,
       ...stalledOn && { stalledOn },
-      ...deletedEnd && { deletedEnd }
+      ...deletedEnd && { deletedEnd },
+      ...firstOffset && { firstOffset }
     }
     partitions[partition] = isWithdrawn === true ? { ...leadership, isWithdrawn } : leadership
     return known === undefined || term !== known.term || leader !== known.leader || joint !== known.joint ||
       generation !== known.generation || thread !== known.thread || isWithdrawn !== known.isWithdrawn ||
-      stalledOn !== known.stalledOn || deletedEnd !== known.deletedEnd ||
+      stalledOn !== known.stalledOn || deletedEnd !== known.deletedEnd || firstOffset !== known.firstOffset ||
       !sameMembers(inSync, known.inSync) || !sameMembers(voters, known.voters)
   }
 

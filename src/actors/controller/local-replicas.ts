@@ -323,8 +323,9 @@ export class LocalReplicas {
     const actor = this.actorOf(topicId, partition)
     const leadership = this.#options.leaders?.get(topicId, partition)
     if (actor === noActor || leadership === undefined || leadership.voters.length === 1) return
-    const { inSync, deletedEnd } = leadership
-    out.tell<InSyncAnnounced>(actor, { kind: 'in-sync-announced', inSync, ...deletedEnd && { deletedEnd } })
+    const { inSync, deletedEnd, firstOffset } = leadership
+    const deletion = { ...deletedEnd && { deletedEnd }, ...firstOffset && { firstOffset } }
+    out.tell<InSyncAnnounced>(actor, { kind: 'in-sync-announced', inSync, ...deletion })
   }
 
   /** Returns all Raft groups that run here, for a newly started actor that routes messages between brokers. */

@@ -28,7 +28,7 @@ import { committedBatches } from './committed-batches.ts'
 const unpackedBytesMax = 256 << 20
 const compressions = Object.keys(Codec) as Compression[]
 
-/** Retention would delete the old messages at once, so it stays off after the replay. */
+/** Retention may be what has deleted the originals, so it stays off after the replay. */
 const noRetention = { 'retention.ms': '-1', 'retention.bytes': '-1' }
 /** Until the replay ends, the topic accepts every message as it is: it neither delays, drops nor stamps any. */
 const acceptingAll = {

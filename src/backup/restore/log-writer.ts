@@ -5,8 +5,8 @@
  * Three things are left to the running broker. It rebuilds the table of pending messages from the log, compacts the log
  * again from its start, and begins without saved votes, in the term of the log's last entry.
  *
- * Segments are filled whatever the age of their batches, and retention deletes only whole segments. The oldest messages
- * of a small partition may therefore stay longer than in the original.
+ * A backup does not say when its messages were appended, so they age from the restore. Those of an import keep the ages
+ * that Kafka gave them, which are their timestamps.
  */
 import type { LogBounds } from '../../backup/manifest.ts'
 import type { Offset, Term } from '../../base/ids.ts'
@@ -28,6 +28,7 @@ export class LogWriter {
   readonly #directory: string
   readonly #config: LogConfig
   readonly #start: LogStart
+  readonly #isImport: boolean
   readonly #epochs = new LeaderEpochs()
   #segment: Segment
   #visibleEnd: Offset
@@ -35,16 +36,17 @@ export class LogWriter {
   readonly #unwritten: Uint8Array[] = []
   /** Whether the newest segment has messages without a timestamp, which age with their file. */
   #hasUntimed = false
-  /** The segments since the last message that were closed because they span too many offsets. */
-  readonly #beforeHole: Segment[] = []
+  /** The segments of an import that were closed since the last message. */
+  readonly #undated: Segment[] = []
   end: Offset
 
   /** @param directory  an empty folder */
-  constructor (disk: Disk, directory: string, config: LogConfig, start: LogStart) {
+  constructor (disk: Disk, directory: string, config: LogConfig, start: LogStart, isImport = false) {
     this.#disk = disk
     this.#directory = directory
     this.#config = config
     this.#start = start
+    this.#isImport = isImport
     this.#epochs.restart(start.previousTerm, start.firstOffset)
     this.#segment = new Segment(start.firstOffset, 0)
     this.#visibleEnd = start.visibleStart
@@ -61,11 +63,10 @@ export class LogWriter {
     for (const batch of batches) {
       const end = nextOffsetOf(batch, 0) as Offset
       const { size, base } = this.#segment
-      if (size > 0 && end - base > segmentSpanMax && !this.#hasUntimed) this.#beforeHole.push(this.#segment)
       if (size > 0 && (size + batch.length > segmentBytesMax || end - base > segmentSpanMax)) await this.#roll()
       const timestamp = isControl(batch, 0) ? -1 : maxTimestampOf(batch, 0)
       if (timestamp < 0) this.#hasUntimed ||= !isControl(batch, 0)
-      else if (this.#beforeHole.length > 0) await this.#backdate(timestamp)
+      else if (this.#undated.length > 0) await this.#backdate(timestamp)
       this.#segment.add(this.end, batch.length, timestamp, indexIntervalBytes)
       this.#epochs.assign(leaderEpochOf(batch, 0) as Term, this.end)
       if (!isHidden(batch, 0) && end > this.#visibleEnd) this.#visibleEnd = end
@@ -80,6 +81,9 @@ export class LogWriter {
    * @param snapshot  the replica's state at the log's end
    */
   async finish (snapshot: Uint8Array): Promise<void> {
+    const lastMs = this.#segment.maxTimestamp!
+    // The first election would renew the file of the last messages.
+    if (this.#isImport && lastMs >= 0) await this.#roll().then(() => this.#backdate(lastMs))
     const disk = this.#disk
     const directory = this.#directory
     const segment = this.#segment
@@ -119,16 +123,14 @@ export class LogWriter {
   async #roll (): Promise<void> {
     await this.#write()
     await saveIndexes(this.#disk, this.#directory, this.#segment)
+    if (this.#isImport && !this.#hasUntimed) this.#undated.push(this.#segment)
     this.#segment = new Segment(this.end, 0)
     this.#hasUntimed = false
   }
 
-  /**
-   * A segment without messages ages with its file, and compaction cannot merge those of a wide hole. They get the time
-   * of the next message, or they would keep all later segments for a whole retention after the restore.
-   */
+  /** Gives the files the time of the next message, because the segments of a wide hole have none of their own. */
   async #backdate (nextMs: number): Promise<void> {
-    for (const { base, maxTimestamp } of this.#beforeHole.splice(0)) {
+    for (const { base, maxTimestamp } of this.#undated.splice(0)) {
       const path = segmentPath(this.#directory, base, 'log')
       const newestMs = Math.max(nextMs, maxTimestamp!)
       if (newestMs < (await this.#disk.stat(path))!.modifiedMs) await this.#disk.setModified(path, newestMs)

@@ -289,10 +289,10 @@ export class RestoredReplicas {
   }
 
   async #createLog (group: Group, start: LogStart): Promise<LogWriter> {
-    const { disk, topicsFolder, config } = this.#options
+    const { disk, topicsFolder, config, manifest } = this.#options
     const directory = join(topicsFolder, group.key)
     await disk.makeFolder(directory)
-    return new LogWriter(disk, directory, logConfig(config, group.config), start)
+    return new LogWriter(disk, directory, logConfig(config, group.config), start, manifest.isFinal !== undefined)
   }
 
   /** Reports the progress now and then. Throws if the broker is stopping or another log has failed. */

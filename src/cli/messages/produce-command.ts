@@ -101,7 +101,7 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
     { topic, messages, bytes, duplicates, lastOffsets: Object.fromEntries(writer.lastOffsets) }
   )
   // A delayed message gets its timestamp when it is delivered.
-  if (flags.delay === undefined) await noteOldTimestamp(cluster, topic, sender.oldestMs)
+  if (flags.delay === undefined) noteSeconds(sender.oldestMs)
   if (flags.idempotencyKey !== undefined && flags.delay === undefined) {
     const { ignoresIds } = await cluster.sizeLimit(topic).catch(() => ({ ignoresIds: false }))
     if (ignoresIds) printNote(`note: --idempotency-key drops no duplicates, as topic ${topic} lacks ringmq.dedup=id`)
@@ -296,21 +296,7 @@ const toMib = (bytes: number): number => Math.round(bytes / 2 ** 20 * 10) / 10
 /** As milliseconds, this is in 1973. As seconds, it is beyond any likely date. */
 const secondsMax = 1e11
 
-/** Warns of produced messages whose timestamps are so old that retention may delete them at once. */
-async function noteOldTimestamp (cluster: Session['cluster'], topic: string, oldestMs: number): Promise<void> {
-  const ageMs = systemClock.wallMs() - oldestMs
-  if (ageMs <= 0) return
-  // The messages are stored, so the command must not fail, for example because the user may not read the settings.
-  const settings = await cluster.effectiveSettings(topic, ['retention.ms', 'cleanup.policy', 'message.timestamp.type'])
-    .catch(() => undefined)
-  if (settings?.get('message.timestamp.type') === 'LogAppendTime') return
-  const retentionMs = settings?.get('cleanup.policy')?.includes('delete') ? Number(settings.get('retention.ms')) : -1
-  if (retentionMs >= 0 && ageMs > retentionMs) {
-    printNote(
-      `note: a timestamp of ${dayOf(oldestMs)} is beyond the retention.ms of topic ${topic}, ` +
-        'so its message may be deleted at once'
-    )
-  }
+function noteSeconds (oldestMs: number): void {
   if (oldestMs > 0 && oldestMs < secondsMax) {
     printNote(`note: the timestamp ${oldestMs} means ${dayOf(oldestMs)}, because it counts milliseconds, not seconds`)
   }

@@ -18,7 +18,7 @@ export interface ArchiveExtent {
   readonly bytes: number
   /** The largest timestamp of a message, or -1. */
   readonly maxTimestamp: number
-  /** The date from which retention counts. The upload's time replaces missing and future timestamps. */
+  /** The date from which retention counts: the latest timestamp or append, and at most the upload's time. */
   readonly newestMs: number
   /** The value of `newestMs` before later uploads extended the extent. */
   readonly begunMs: number

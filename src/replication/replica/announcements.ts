@@ -20,6 +20,8 @@ export class Announcements {
   /** The assignment that the group had fully adopted at the last report, if it had. */
   #settledGeneration: number | undefined
   #deletedEnd = 0
+  /** The log's first offset at the last check. */
+  #firstOffset = 0
   /** The number of in-sync voters at the last check. It includes the leader, and followers that wait for a repair. */
   inSyncCount = 0
   /** The newest term that was reported; 0 if none was. */
@@ -31,11 +33,11 @@ export class Announcements {
     this.#options = options
   }
 
-  /** Whether the term, the configuration or the in-sync set has changed since the last report. */
+  /** Whether the term, the configuration, the in-sync set or the log's first file has changed since the last report. */
   get isDue (): boolean {
     const { replica } = this.#options
     return replica.term !== this.term || replica.state.configurations.version !== this.#version ||
-      replica.inSyncSet.version !== this.#inSyncVersion
+      replica.inSyncSet.version !== this.#inSyncVersion || replica.log.firstOffset !== this.#firstOffset
   }
 
   /** Notes a committed deletion, which a follower with a full disk cannot learn from its log. */
@@ -68,7 +70,9 @@ export class Announcements {
     const joint = !replica.settled
     this.#settledGeneration = joint ? undefined : generation
     const deletedEnd = inSync.length < voters.length ? this.#deletedEnd : 0
-    const summary = `${term} ${inSync.join()} ${voters.join()} ${joint} ${generation} ${deletedEnd}`
+    this.#firstOffset = replica.log.firstOffset
+    const firstOffset = voters.length > 1 && replica.log.config.retentionMs >= 0 ? this.#firstOffset : 0
+    const summary = `${term} ${inSync.join()} ${voters.join()} ${joint} ${generation} ${deletedEnd} ${firstOffset}`
     if (!again && summary === this.#lastSent) return
     this.#lastSent = summary
     out.tell<LeaderElected>(controller, {
@@ -83,7 +87,8 @@ export class Announcements {
       generation,
       ...joint &&
         { behind: replica.progress().filter(({ inSync }) => !inSync), endOffset: replica.log.durableEndOffset },
-      ...deletedEnd > 0 && { deletedEnd }
+      ...deletedEnd > 0 && { deletedEnd },
+      ...firstOffset > 0 && { firstOffset }
     })
   }
 }

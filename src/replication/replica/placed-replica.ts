@@ -200,6 +200,7 @@ export class PlacedReplica {
       case 'in-sync-announced':
         this.#replica.inSyncSet.announced = placement.inSync
         if (placement.deletedEnd !== undefined) this.#options.owner.leaderDeleted?.(placement.deletedEnd, out)
+        this.#replica.log.noteLeaderStart(placement.firstOffset ?? 0)
         if (!this.#leads) this.follow(out, now)
         return true
       case 'announce-leader':

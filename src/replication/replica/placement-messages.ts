@@ -76,6 +76,7 @@ export interface InSyncAnnounced extends Message {
   readonly kind: 'in-sync-announced'
   readonly inSync: readonly MemberId[]
   readonly deletedEnd?: number | undefined
+  readonly firstOffset?: number | undefined
 }
 
 /** Asks a replica to send {@link LeaderElected} again if it leads. */
@@ -109,6 +110,8 @@ export interface LeaderElected extends Message {
   readonly endOffset?: number
   /** The offset of the newest committed deletion of records. Given only while a voter is out of sync. */
   readonly deletedEnd?: number
+  /** Where the leader's files begin. Given only if there are followers, and messages expire by age. */
+  readonly firstOffset?: number
 }
 
 /** From a replica that no longer leads to its broker's controller. */

@@ -474,9 +474,15 @@ export class Log extends ReadableLog {
   ): void {
     this.#start.release(out)
     const active = this.segments.at(-1)!
-    if (this.#writer.isIdle && active.size > 0 && isDue(active, this.config, wallMs)) this.endSegment(out)
+    const isRemoved = this.skipHidden(this.#retention.leaderStart) >= this.logEndOffset
+    if (this.#writer.isIdle && active.size > 0 && isDue(active, this.config, wallMs, isRemoved)) this.endSegment(out)
     const moment = { wallMs, expiryMs, limit: Math.min(limit, this.highWatermark) as Offset, hiddenBytes, local }
     this.#removeExpired(this.#retention.check(this.config, moment, out), out)
+  }
+
+  /** Lets the segments below the leader's files expire by their timestamps, however recently they were copied. */
+  noteLeaderStart (offset: number): void {
+    this.#retention.leaderStart = offset
   }
 
   /** While the machine gives files too early a time, call this before each use of the segments' ages. */

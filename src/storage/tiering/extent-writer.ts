@@ -6,7 +6,6 @@ import { crc32c } from '../../base/encoding/crc32c.ts'
 import type { Offset } from '../../base/ids.ts'
 import { type ArchiveChunk, type ArchiveIndex, type ArchiveExtent, objectName } from '../../protocol/domain/archive.ts'
 import type { AbortedRange } from '../log/aborted-range.ts'
-import { maxRecordTimestamp } from '../log/recovery/scan.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -51,10 +50,9 @@ export class ExtentWriter {
 
   /**
    * Takes the visible ones of these checked batches, which must stay unchanged until {@link settle} ends.
-   * @param doubtedMs  a batch with an older timestamp is dated by its records, because version 0.1.0 stored headers
-   *   that understate it
+   * @param appendedMs  when the last message of their segment was appended
    */
-  add (batches: Uint8Array, doubtedMs = 0): void {
+  add (batches: Uint8Array, appendedMs: number): void {
     const taken: Uint8Array[] = []
     let runAt = 0
     for (let at = 0; at < batches.length; at += batchBytesOf(batches, at)) {
@@ -65,7 +63,7 @@ export class ExtentWriter {
       }
       if (this.#end < baseOffsetOf(batches, at)) taken.push(...gapsBefore(this.#end, batches, at))
       this.#end = nextOffsetOf(batches, at)
-      this.#date(batches, at, doubtedMs)
+      this.#date(batches, at, appendedMs)
     }
     if (runAt < batches.length) taken.push(batches.subarray(runAt))
     const bytes = taken.reduce((sum, part) => sum + part.length, 0)
@@ -74,15 +72,11 @@ export class ExtentWriter {
     if (bytes > 0) this.#parts = this.#parts.concat(bytes < batches.length / 2 ? [Buffer.concat(taken)] : taken)
   }
 
-  #date (batches: Uint8Array, at: number, doubtedMs: number): void {
-    let timestamp = maxTimestampOf(batches, at)
-    if (!isControl(batches, at)) {
-      this.#maxTimestamp = Math.max(this.#maxTimestamp, timestamp)
-      if (timestamp < doubtedMs) {
-        timestamp = maxRecordTimestamp(batches.subarray(at, at + batchBytesOf(batches, at)), -1)
-      }
-    }
-    this.newestMs = Math.max(this.newestMs, timestamp < 0 ? this.#wallMs : Math.min(timestamp, this.#wallMs))
+  #date (batches: Uint8Array, at: number, appendedMs: number): void {
+    const timestamp = maxTimestampOf(batches, at)
+    if (!isControl(batches, at)) this.#maxTimestamp = Math.max(this.#maxTimestamp, timestamp)
+    const newestMs = timestamp < 0 ? Infinity : Math.max(timestamp, appendedMs)
+    this.newestMs = Math.max(this.newestMs, Math.min(newestMs, this.#wallMs))
   }
 
   /**

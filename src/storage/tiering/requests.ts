@@ -27,6 +27,8 @@ export interface LocalSegment {
 export interface UploadedSegment extends LocalSegment {
   /** Null if the ranges are in the segment's `.aborted` file. */
   readonly aborted: readonly AbortedRange[] | null
+  /** A time by which all its messages had been appended. That of its file may be earlier. */
+  readonly appendedMs?: number
 }
 
 /**

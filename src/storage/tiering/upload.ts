@@ -20,9 +20,6 @@ import { ExtentWriter } from './extent-writer.ts'
 
 type Request = ArchiveRequests['upload']
 
-/** A batch's header is doubted if its timestamp is this much older than its file. */
-const doubtedAgeMs = 24 * 3_600_000
-
 export async function upload (io: ArchiveIo, request: Request): Promise<ArchiveResults['upload']> {
   const { folder, latest } = request
   if (latest !== undefined) await io.checkLatest?.(folder, latest, latest.end)
@@ -43,18 +40,22 @@ async function putChunks (io: ArchiveIo, request: Request, writer: ExtentWriter)
   let begunMs = -1
   for (const segment of request.segments) {
     const { base, end, size } = segment
-    if (begunMs >= 0 && Math.max(writer.newestMs, await indexedMs(io, request, base)) - begunMs > spanMs) break
+    const path = segmentPath(directory, base, 'log')
+    const fileMs = (await disk.stat(path))?.modifiedMs ?? Infinity
+    const appendedMs = Math.floor(Math.min(fileMs, segment.appendedMs ?? Infinity, request.wallMs))
+    if (begunMs >= 0 && Math.max(writer.newestMs, appendedMs, await indexedMs(io, request, base)) - begunMs > spanMs) {
+      break
+    }
     const own = segment.aborted ?? (await readAborted(disk, directory, base)).touching(base, end, Infinity).ranges
     aborted = (writer.waitingBytes > 0 ? aborted : noneAborted).concat(own)
     let { position, base: offset } = await findStart(io, directory, segment, start)
-    const file = await disk.open(segmentPath(directory, base, 'log'), 'read')
+    const file = await disk.open(path, 'read')
     try {
-      const { modifiedMs } = await file.stat()
       while (offset !== end) {
         const wanted = Math.max(archiveLimits.chunkBytes - writer.waitingBytes, archiveLimits.chunkBytes >> 3)
         const read = await readBatches(file, position, wanted, size - position, request.terms)
         if (read?.start !== offset) throw new ArchiveError('local', `${file.path} is damaged at offset ${offset}`)
-        writer.add(read.batches, modifiedMs - doubtedAgeMs)
+        writer.add(read.batches, appendedMs)
         position += read.batches.length
         offset = read.end
         if (writer.waitingBytes < archiveLimits.chunkBytes * 7 / 8) continue

@@ -16,6 +16,7 @@ function setUp (cleaned: object = {}, entry = { cleanTo: 10, purgeTo: 0 }, follo
     base: 10 * index,
     size: 100,
     firstMs: ms,
+    writtenMs: ms,
     maxTimestamp: ms
   }))
   const log = {

@@ -1,6 +1,7 @@
 /** When a partition saves checkpoints and snapshots, and how a test's manual clock drives its retention. */
 import t from 'tap'
 import { CheckpointThrottle } from '../../../src/actors/partition/checkpoint-throttle.ts'
+import { retentionTiming } from '../../../src/actors/partition/maintenance.ts'
 import { CompactedCluster, recordsOf } from './compaction-kit.ts'
 import type { PartitionClusterOptions } from './replicated-kit.ts'
 import { done, setUp } from './transactions-kit.ts'
@@ -147,6 +148,26 @@ t.test('after the date was set ahead, a partition is busy until its retention is
   cluster.aheadMs = 2 * hourMs
   await followDate(cluster)
   t.equal(cluster.at(1).log.logStartOffset, 1)
+  await cluster.end()
+})
+
+t.test('a backfill gets the whole retention, and a replica that has copied it keeps it no longer', async t => {
+  const retentionMs = 600_000
+  const cluster = new CompactedCluster({ initial: [1], settings: {}, config: { retentionMs } })
+  const leader = await cluster.elected()
+  cluster.aheadMs = -hourMs
+  await cluster.put('a=1')
+  cluster.aheadMs = 0
+  await cluster.run(0.9 * retentionMs)
+  t.same(recordsOf(leader), ['a=1'])
+  const copy = cluster.grow(2, 1)
+  await cluster.until(() => leader.log.firstOffset > 0, 'the leader deletes it', 2 * retentionMs)
+  await cluster.run(100)
+  const { inSync, firstOffset } = cluster.announcements(leader).at(-1)!
+  t.same([firstOffset, recordsOf(copy)], [leader.log.firstOffset, ['a=1']])
+  copy.tell({ kind: 'in-sync-announced', inSync, firstOffset })
+  await cluster.run(3 * retentionTiming.checkMs)
+  t.same(recordsOf(copy), [])
   await cluster.end()
 })
 

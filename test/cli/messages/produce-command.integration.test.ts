@@ -104,16 +104,15 @@ t.test('wrong flags and lines store nothing', async t => {
   t.same(await stored('none'), [])
 })
 
-t.test('a line takes a time as text, and an expired timestamp gets a note', async t => {
+t.test('a line takes a time as text, and a timestamp in seconds gets a note', async t => {
   const send = async (topic: string, timestamp: unknown): Promise<Output> =>
     await run(`produce ${topic} --from-json --message`, JSON.stringify({ value: 'x', timestamp }))
   const recent = new Date(Date.now() - 60_000)
   t.equal((await send('times', recent.toISOString())).stderr, '')
   t.hasStrict(await stored('times'), [{ timestamp: recent.getTime() }])
-  t.match(await send('times', 1_800_000_000), { code: 0, stderr: /1970-01-21 is beyond the retention[^]*not seconds/ })
+  t.match(await send('times', 1_800_000_000), { code: 0, stderr: /means 1970-01-21, .*not seconds/ })
   t.equal((await send('times', 'soon')).code, exitCode.usage)
-  await run('topic create lasting --config retention.ms=-1')
-  t.equal((await send('lasting', '2020-01-01')).stderr, '')
+  t.equal((await send('times', '2020-01-01')).stderr, '')
 })
 
 t.test('lines that end with a carriage return alone get a note', async t => {

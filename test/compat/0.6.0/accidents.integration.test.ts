@@ -1,5 +1,5 @@
 /** What 97297724 stored after accidents (`accidents.ts`), opened by today's brokers. */
-import { globSync } from 'node:fs'
+import { globSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { temporaryFolder } from '../../broker/kit.ts'
@@ -22,7 +22,11 @@ const archive = new Archive(import.meta.dirname)
 async function open (t: Test, name: string, ageMs = 60_000) {
   const brokers = await install(t, 1)
   archive.unpack(name, brokers.folder)
-  const date = setDate(archive.readJson<{ writtenAtMs: number }>(name).writtenAtMs + ageMs)
+  const { writtenAtMs } = archive.readJson<{ writtenAtMs: number }>(name)
+  // Unpacking has renewed the files, and the oldest message is dated an hour before it was written.
+  const fileTime = new Date(writtenAtMs - dayMs / 24)
+  for (const path of globSync(`${brokers.folder}/*/topics/*/*.log`)) utimesSync(path, fileTime, fileTime)
+  const date = setDate(writtenAtMs + ageMs)
   await brokers.start({ env: { ...date, RINGMQ_LOG_CLOCK_JUMP_WAIT: '0', RINGMQ_ARCHIVE_GRACE: '0' } })
   const clients = await brokers.connect()
   t.teardown(clients[Symbol.asyncDispose])

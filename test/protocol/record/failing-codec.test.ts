@@ -7,8 +7,6 @@ import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { Offset } from '../../../src/base/ids.ts'
 import { compactionConfig } from '../../../src/actors/partition/partition-config.ts'
 import { batchCompressor } from '../../../src/broker/reactor/topic-compression.ts'
-import { scanFile } from '../../../src/storage/log/recovery/scan.ts'
-import { segmentPath } from '../../../src/storage/log/segments/segment.ts'
 import { findTimestamp } from '../../../src/storage/log/reading/timestamp-search.ts'
 import { unpack } from '../../../src/storage/pending/packs.ts'
 import { withUnpacked } from '../../../src/protocol/record/codecs/unpack.ts'
@@ -83,22 +81,9 @@ for (const [name, code, message] of shortages) {
         host.log.timestampPlan(time, 4 as Offset),
         (codec, bytes, use) => withUnpacked(codec, bytes, 1000, use)
       )
-    const fromOffset = 0 as Offset
-    const request = {
-      path: segmentPath(directory, fromOffset, 'log'),
-      fromOffset,
-      fromPosition: 0,
-      toPosition: host.log.segments[0]!.writtenSize,
-      indexIntervalBytes: 4096,
-      proofDistance: 0,
-      untimedMs: 5000
-    }
     failOnce(t, codec)
     await t.rejects(find(timestamp + 5), noMemory)
     t.match([await find(timestamp + 5), await find(timestamp + 9)], [{ offset: 1 }, { offset: 2 }])
-    failOnce(t, codec)
-    await t.rejects(scanFile(disk, request), noMemory)
-    t.match(await scanFile(disk, request), { maxTimestamp: 5000, maxTimestampOffset: 2 })
   })
 
   t.test(`a pack of delayed messages does not count as empty (${name})`, async t => {

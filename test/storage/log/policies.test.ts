@@ -20,11 +20,12 @@ const hourMs = 3_600_000
 const segmentOf = (base: number, fields: Partial<Segment> = {}): Segment =>
   Object.assign(new Segment(base as Offset, 0), { size: 100 }, fields)
 
-t.test("a segment is dated by its file if its timestamps are missing, or ahead of both clocks' bounds", async t => {
+t.test("a segment is dated by its file if its timestamps are missing, older, or ahead of both clocks' bounds", async t => {
   const wallMs = 10 * hourMs
   const cases = [
     [-1, 5, 'file'],
-    [0, 5, 'records'],
+    [6, 5, 'records'],
+    [4, 5, 'file'],
     [wallMs, wallMs - 1, 'records'],
     [wallMs + 1, wallMs + 1 - hourMs, 'file'],
     [wallMs + 1, wallMs - hourMs, 'records'],
@@ -37,15 +38,19 @@ t.test("a segment is dated by its file if its timestamps are missing, or ahead o
 })
 
 t.test('a segment expires once it is certainly older than the limit, or the others hold enough', async t => {
-  const expires = (fields: Partial<Segment>, retentionMs: number, retentionBytes = -1): number[] => {
-    const limits = { retentionMs, retentionBytes, hiddenBytes: 0, limit: 10 as Offset }
+  const expires = (fields: Partial<Segment>, retentionMs: number, retentionBytes = -1, more = {}): number[] => {
+    const limits = { retentionMs, retentionBytes, hiddenBytes: 0, limit: 10 as Offset, ...more }
     return Object.values(expiredSegments([segmentOf(0, fields), segmentOf(10)], limits, 1000))
   }
   const [stays, isOld, isTooMuch] = [[0, 0], [1, 1], [1, 0]]
   t.same([99, 100].map(writtenMs => expires({ writtenMs }, 900)), [isOld, stays])
   t.same([99, 100].map(maxTimestamp => expires({ maxTimestamp, writtenMs: 0 }, 900)), [isOld, stays])
   t.same([99, 100].map(writtenMs => expires({ maxTimestamp: 0, writtenMs }, 900)), [isOld, stays])
-  t.same(expires({ maxTimestamp: 0, writtenMs: 100, timesRead: true }, 900), isOld)
+  t.same([99, 100].map(quietMs => expires({ maxTimestamp: 0, writtenMs: 5000, quietMs }, 900)), [isOld, stays])
+  const copied = (maxTimestamp: number, more: object) => expires({ maxTimestamp, writtenMs: 1000 }, 900, -1, more)
+  t.same([10, 9].map(leaderStart => copied(0, { leaderStart })), [isOld, stays])
+  t.same(copied(100, { leaderStart: 10 }), stays, 'a leader that has lost files deletes nothing recent')
+  t.same(copied(0, { isArchived: true }), isOld)
   t.same([0, -1].map(retentionMs => expires({ writtenMs: 0 }, retentionMs)), [isOld, stays])
   t.same([0, 100, 101].map(bytes => expires({}, -1, bytes)), [isTooMuch, isTooMuch, stays])
 })
@@ -60,7 +65,9 @@ t.test('the active segment ends by its age or that of its records, if retention 
     [{}, { segmentMs: 999, retentionBytes: 0 }, true],
     [{}, { retentionMs: 0 }, true],
     [{ firstMs: 500 }, { retentionMs: 500 }, false],
-    [{ firstMs: 500, maxTimestamp: 0 }, { retentionMs: 999 }, true],
+    [{ firstMs: 500, maxTimestamp: 0 }, { retentionMs: 500 }, false],
+    [{ firstMs: 500, maxTimestamp: 0 }, { retentionMs: 499 }, true],
+    [{ firstMs: 5000, maxTimestamp: 0 }, { retentionMs: 999 }, true],
     [{ maxTimestamp: 1000 }, { retentionMs: 0 }, false],
     [{ maxTimestamp: 1001 }, { retentionMs: 999 }, true]
   ]

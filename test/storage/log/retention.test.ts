@@ -91,7 +91,7 @@ const cases: ReadonlyArray<[name: string, input: BatchInput, maxTimestamp: numbe
     'a record that was old when it came',
     { timestamp: written - 30 * day, records: [{ value: 'a' }] },
     written - 30 * day,
-    [false, false, false]
+    [true, true, false]
   ]
 ]
 

@@ -10,7 +10,6 @@ import { saveOnFullDisk } from '../../../src/storage/log/recovery/snapshot-room.
 import { StateSnapshots } from '../../../src/storage/log/recovery/state-snapshots.ts'
 import { offsetName, Segment, segmentPath } from '../../../src/storage/log/segments/segment.ts'
 import { stamp } from '../../../src/protocol/record/record-batch.ts'
-import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { batchOf } from './kit.ts'
 
@@ -69,14 +68,9 @@ t.test('a scan ends at the first fault, and says whether a valid batch lies far 
   }
 })
 
-t.test('a scan indexes by the interval, and dates by the first of the latest batches or by their records', async t => {
+t.test('a scan indexes by the interval, and dates by the first of the latest batches', async t => {
   const { index, maxTimestamp, maxTimestampOffset } = await scan([5, 7, 7, 6, 3].map((ms, i) => batchAt(i, ms)))
   t.same([index, maxTimestamp, maxTimestampOffset], [[2, 340, 7, 1, 4, 680, 7, 1], 7, 1])
-  const dated = async (timestamp: number, attributes = 0): Promise<number> => {
-    const batch = buildBatch({ records: [{ value: 'a' }, { value: 'b', timestampDelta: 4 }], timestamp, attributes })
-    return (await scan([batchAt(0, 1), batch.fill(1, 7, 8)], { untimedMs: 99 })).maxTimestamp
-  }
-  t.same([await dated(10), await dated(-1), await dated(10, 1)], [14, 99, 99], 'timed, untimed and not decodable')
 })
 
 t.test('one walk stops at what is no whole batch, and the other finds the valid ones behind it', async t => {

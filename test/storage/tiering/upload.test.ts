@@ -13,6 +13,7 @@ import { segmentPath } from '../../../src/storage/log/segments/segment.ts'
 import { stamp } from '../../../src/protocol/record/record-batch.ts'
 import type { LeaderEpoch } from '../../../src/storage/log/leader-epochs.ts'
 import { buildBatch } from '../../../src/protocol/record/records.ts'
+import { getIndex } from '../../../src/storage/objects/archive-index.ts'
 import { BackupError } from '../../../src/storage/objects/backup-error.ts'
 import { MemoryStore } from '../../backup/memory-store.ts'
 import { override } from '../../support/override.ts'
@@ -77,13 +78,23 @@ async function open (t: Test, damaged = -1, terms: LeaderEpoch[] = []) {
     return { end: (await results)[0]!.row!.end, rounds }
   }
   const chunkCount = (): number => [...store.objects.keys()].filter(name => name.endsWith('.log')).length
-  return { store, link, run, chunkBytes, chunkCount }
+  return { store, disk, link, run, chunkBytes, chunkCount }
 }
 
 t.test('one upload fills the window, and three together do not exceed it', async t => {
   const { run } = await open(t)
   t.same((await run()).rounds, Array(count / windowLimits.chunks).fill(windowLimits.chunks))
   t.equal(Math.max(...(await run(3)).rounds), windowLimits.chunks)
+})
+
+t.test('an extent ages from its last append or timestamp, and at the latest from its upload', async t => {
+  for (const [fileMs, newestMs] of [[0, 1000 + count - 1], [3000, 3000], [9000, 5000]] as const) {
+    const { store, disk, run } = await open(t)
+    await disk.setModified(segmentPath('/log', start, 'log'), fileMs)
+    await run()
+    const index = [...store.objects.keys()].find(name => name.endsWith('.json'))!
+    t.equal((await getIndex(store, '', index)).row.newestMs, newestMs)
+  }
 })
 
 t.test('while memory is short, an upload stores one chunk after the other', async t => {

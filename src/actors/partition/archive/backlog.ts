@@ -4,7 +4,7 @@ import type { Offset } from '../../../base/ids.ts'
 import { expiryMsOf } from '../../../base/timing/dates.ts'
 import type { ArchiveExtent } from '../../../protocol/domain/archive.ts'
 import { noneAborted } from '../../../storage/log/aborted-range.ts'
-import type { Expired } from '../../../storage/log/segments/retention.ts'
+import { appendedMs, type Expired } from '../../../storage/log/segments/retention.ts'
 import type { ArchiveDependencies } from './dependencies.ts'
 
 /**
@@ -31,7 +31,8 @@ function* waitingSegments (dependencies: ArchiveDependencies) {
   const first = log.skipHidden(uploadStart(dependencies))
   for (let i = Math.max(0, segments.findLastIndex(({ base }) => base <= first)); segments[i]!.base < closedEnd; i++) {
     const [{ base, size }, { base: end, firstMs: closedMs }] = [segments[i]!, segments[i + 1]!]
-    yield { base, end, size, closedMs, bytes: Math.ceil(size * (end - Math.max(base, first)) / (end - base)) }
+    const bytes = Math.ceil(size * (end - Math.max(base, first)) / (end - base))
+    yield { base, end, size, closedMs, bytes, appendedMs: appendedMs(segments[i]!) }
   }
 }
 
@@ -53,7 +54,7 @@ export function planUpload (
   const { retentionMs, retentionBytes } = dependencies.limits()
   let roomBytes = retentionBytes < 0 ? Infinity : retentionBytes / extentLimits.spans
   const segments: UploadedSegment[] = []
-  for (const { base, end, size } of waitingSegments(dependencies).take(extentLimits.uploadedSegments)) {
+  for (const { base, end, size, appendedMs } of waitingSegments(dependencies).take(extentLimits.uploadedSegments)) {
     if (end > stableEnd || roomBytes < 0) break
     roomBytes -= size
     const first = Math.max(base, start, replica.log.logStartOffset)
@@ -61,6 +62,7 @@ export function planUpload (
       base,
       end,
       size,
+      appendedMs,
       aborted: transactions ? transactions.abortedIn(first, end, Infinity).ranges : noneAborted
     })
   }

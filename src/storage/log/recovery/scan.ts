@@ -3,26 +3,19 @@
  * state, and its request and result are plain data, so it can run on another thread.
  */
 import type { Offset, Term } from '../../../base/ids.ts'
-import { withUnpacked } from '../../../protocol/record/codecs/unpack.ts'
-import { CompressionError, excessWork } from '../../../protocol/record/compression.ts'
 import {
   baseOffsetOf,
-  baseTimestampOf,
   batchBytesOf,
   batchHeaderBytes,
   batchMagic,
   BatchFault,
-  codecOf,
   isControl,
-  isLogAppendTime,
   leaderEpochOf,
   magicOf,
   maxTimestampOf,
   nextOffsetOf,
-  recordCountOf,
   validateStoredBatch
 } from '../../../protocol/record/record-batch.ts'
-import { RecordScan } from '../../../protocol/record/record-scan.ts'
 import { type LeaderEpoch, termLookup } from '../leader-epochs.ts'
 import { type Disk, type DiskFile, withFile } from '../../disk/disk.ts'
 import { readAt } from '../../disk/checked-file.ts'
@@ -51,11 +44,6 @@ export interface ScanRequest {
    * data, that data was once completely written, so it is corrupt.
    */
   readonly proofDistance: number
-  /**
-   * If set, timestamps come from the records instead of the batch headers. A batch that cannot be read, or has a record
-   * without a timestamp, gets this value.
-   */
-  readonly untimedMs?: number
 }
 
 export interface ScanResult {
@@ -86,16 +74,12 @@ export type ScannedIndex = Pick<ScanResult, 'endPosition' | 'index' | 'maxTimest
 export type Scan = (request: ScanRequest) => Promise<ScanResult>
 
 const windowBytes = 1 << 20
-const unpackedBytesMax = 64 << 20
-/** One window can hold batches that unpack to gigabytes, so the thread does other work after this much of that. */
-export const pauseWork = 8 << 20
 const maxOffsetsInSegment = 2 ** 31
 
 /** A sliding window over a file, which grows to hold the current batch. */
 class Window {
   readonly #file: DiskFile
   readonly #end: number
-  #workAtPause = excessWork()
   bytes = new Uint8Array(0)
   position: number
 
@@ -110,11 +94,6 @@ class Window {
    * `position` on.
    */
   async need (position: number, count: number): Promise<number> {
-    if (excessWork() - this.#workAtPause >= pauseWork) {
-      // Any request to the disk ends the turn.
-      await this.#file.stat()
-      this.#workAtPause = excessWork()
-    }
     const at = position - this.position
     if (at >= 0 && at + count <= this.bytes.length) return this.bytes.length - at
     const size = Math.min(Math.max(count, windowBytes), this.#end - position)
@@ -170,7 +149,7 @@ async function scanWindow (window: Window, request: ScanRequest): Promise<ScanRe
       indexed = position
     }
     if (term !== terms.at(-1)?.term) terms.push({ term, start: base })
-    const timestamp = timestampOf(bytes, at, request.untimedMs)
+    const timestamp = isControl(bytes, at) ? -1 : maxTimestampOf(bytes, at)
     if (timestamp > maxTimestamp) {
       maxTimestamp = timestamp
       maxTimestampOffset = base
@@ -200,28 +179,6 @@ function termCheck (request: ScanRequest): (base: Offset, term: Term) => boolean
     const fits = term >= Math.max(previous, listed ?? 0) && term <= termMax
     previous = term
     return fits
-  }
-}
-
-/** Returns the timestamp that a batch contributes to its segment; -1 for a control batch. */
-function timestampOf (bytes: Uint8Array, at: number, untimedMs: number | undefined): number {
-  if (isControl(bytes, at)) return -1
-  return untimedMs === undefined
-    ? maxTimestampOf(bytes, at)
-    : maxRecordTimestamp(bytes.subarray(at, at + batchBytesOf(bytes, at)), untimedMs)
-}
-
-export function maxRecordTimestamp (batch: Uint8Array, untimedMs: number): number {
-  if (isLogAppendTime(batch, 0)) return maxTimestampOf(batch, 0)
-  const records = new RecordScan()
-  try {
-    const read = (payload: Uint8Array): boolean =>
-      records.read(payload, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0))
-    const isValid = withUnpacked(codecOf(batch, 0), batch.subarray(batchHeaderBytes), unpackedBytesMax, read)
-    return isValid && !records.hasUntimed ? records.youngest : untimedMs
-  } catch (error) {
-    if (!(error instanceof CompressionError)) throw error
-    return untimedMs
   }
 }
 

@@ -2,9 +2,9 @@
  * Decides which segments exceed the time or size limit. Retention removes whole segments, oldest first, and never the
  * newest.
  *
- * A segment's age is that of its newest record. Producers set the timestamps, so if one lies in the future, the file's
- * modification time is used instead. If the timestamp has expired but the file was written more recently, the records
- * themselves are read, because earlier versions stored batch headers without checking them.
+ * A segment expires once its newest timestamp and its last append are both old, because producers choose the
+ * timestamps. The last append is taken from the file's modification time. The timestamps alone decide for a segment
+ * that is archived, and for one that the leader has removed: a replica that has copied a log has newer files.
  */
 import type { Offset } from '../../../base/ids.ts'
 import type { EffectSink } from '../../../base/effect.ts'
@@ -13,9 +13,8 @@ import type { Disk } from '../../disk/disk.ts'
 import type { LogConfig } from '../log-config.ts'
 import type { LogFiles } from '../log-files.ts'
 import type { LogJobs } from '../log-jobs.ts'
-import { type Scan, scanFile } from '../recovery/scan.ts'
 import { loadTimes } from './segment-files.ts'
-import { type Segment, segmentPath } from './segment.ts'
+import type { Segment } from './segment.ts'
 
 export interface RetentionLimits {
   /** -1 means no time limit. */
@@ -25,6 +24,8 @@ export interface RetentionLimits {
   readonly hiddenBytes: number
   /** Whether the messages stay in the archive. */
   readonly isArchived?: boolean
+  /** The leader has removed the messages below this offset. */
+  readonly leaderStart?: number
   /**
    * Nothing at or above this offset is removed, because it is uncommitted or still needed for the Raft group's
    * configuration.
@@ -57,27 +58,33 @@ function isDatedByFile ({ maxTimestamp = -1, writtenMs, firstMs }: Segment, wall
 }
 
 /** Returns the time of the newest record in a closed segment whose timestamps are loaded. */
-export function youngestMs (segment: Segment, wallMs: number): number {
+function stampedMs (segment: Segment, wallMs: number): number {
   if (!isDatedByFile(segment, wallMs)) return segment.maxTimestamp!
   // A segment without timestamps holds no messages. If each boot dated it anew, it would keep all later ones.
   const seenMs = segment.maxTimestamp! < 0 ? undefined : segment.seenMs
   return Math.max(segment.writtenMs ?? segment.firstMs, seenMs ?? -Infinity)
 }
 
-/**
- * Whether the newest record of a closed segment is older than `oldestMs`; undefined if its files must be read to tell.
- */
-function isTooOld (segment: Segment, oldestMs: number, wallMs: number): boolean | undefined {
-  const { maxTimestamp = -1, writtenMs, timesRead } = segment
-  if (writtenMs === undefined) return undefined
-  if (isDatedByFile(segment, wallMs)) return youngestMs(segment, wallMs) < oldestMs
-  if (maxTimestamp >= oldestMs) return false
-  return timesRead || writtenMs < oldestMs ? true : undefined
+/** Returns a time by which all messages of a closed segment had been appended, or Infinity if none is known yet. */
+export const appendedMs = ({ writtenMs = Infinity, quietMs = Infinity }: Segment): number =>
+  Math.min(writtenMs, quietMs)
+
+/** Returns the time from which a closed segment ages, once its timestamps are loaded. */
+export const youngestMs = (segment: Segment, wallMs: number): number =>
+  Math.max(stampedMs(segment, wallMs), appendedMs(segment))
+
+/** Whether a closed segment that ends at `end` has exceeded the time limit. False until its timestamps are loaded. */
+function isTooOld (segment: Segment, end: Offset, limits: RetentionLimits, wallMs: number, expiryMs: number): boolean {
+  const { maxTimestamp = -1, writtenMs } = segment
+  const oldestMs = expiryMs - limits.retentionMs
+  if (writtenMs === undefined) return false
+  if (end <= (limits.leaderStart ?? 0) && maxTimestamp < oldestMs) return true
+  return (limits.isArchived === true ? stampedMs : youngestMs)(segment, wallMs) < oldestMs
 }
 
 /**
- * Counts the oldest segments that may be removed. A segment expires by time if its newest record is older than
- * `retentionMs`, and by size if the remaining segments still hold `retentionBytes`.
+ * Counts the oldest segments that may be removed. A segment expires by time if it is older than `retentionMs`, and by
+ * size if the remaining segments still hold `retentionBytes`.
  */
 export function expiredSegments (
   segments: readonly Segment[],
@@ -93,9 +100,9 @@ export function expiredSegments (
     const segment = segments[count]!
     if (segments[count + 1]!.base > limits.limit) break
     // A file that was dated while the machine's clock was ahead would keep all later ones on a small disk.
-    const isMisdated = limits.isArchived === true && youngestMs(segment, wallMs) > wallMs + clockToleranceMs
+    const isMisdated = limits.isArchived === true && stampedMs(segment, wallMs) > wallMs + clockToleranceMs
     const isOld = limits.retentionMs >= 0 &&
-      (isMisdated || isTooOld(segment, expiryMs - limits.retentionMs, wallMs) === true)
+      (isMisdated || isTooOld(segment, segments[count + 1]!.base, limits, wallMs, expiryMs))
     const isTooMuch = limits.retentionBytes >= 0 && bytes - segment.size >= limits.retentionBytes
     if (!isOld && !isTooMuch) break
     if (isOld) tooOld++
@@ -105,18 +112,24 @@ export function expiredSegments (
   return { count, tooOld }
 }
 
-/** Whether the active segment should be rolled, so that retention can remove it later. */
+/**
+ * Whether the active segment should be rolled, so that retention can remove it later.
+ * @param isRemoved  whether the leader has removed all of its messages
+ */
 export function isDue (
   active: Segment,
   { segmentMs, retentionMs, retentionBytes }: LogConfig,
-  wallMs: number
+  wallMs: number,
+  isRemoved = false
 ): boolean {
-  const maxTimestamp = active.maxTimestamp!
+  const { firstMs, maxTimestamp = -1 } = active
   // A segment without timestamps holds only internal batches, which elections write even to idle partitions. Keep it
   // open if retention could never remove it, or an idle partition would gain a segment every week.
   if (maxTimestamp < 0 && retentionMs < 0 && (retentionBytes < 0 || active.size < retentionBytes)) return false
-  const newestMs = maxTimestamp >= 0 && maxTimestamp <= wallMs ? maxTimestamp : active.firstMs
-  return active.firstMs < wallMs - segmentMs || (retentionMs >= 0 && newestMs < wallMs - retentionMs)
+  const stampMs = maxTimestamp >= 0 && maxTimestamp <= wallMs ? maxTimestamp : firstMs
+  // Messages with old timestamps must not end a segment at every check.
+  const newestMs = isRemoved || firstMs > wallMs ? stampMs : Math.max(stampMs, firstMs)
+  return firstMs < wallMs - segmentMs || (retentionMs >= 0 && newestMs < wallMs - retentionMs)
 }
 
 /** The limits for the segments below `end`, whose messages are in the archive too. */
@@ -137,30 +150,21 @@ export interface RetentionMoment {
   readonly limit: Offset
 }
 
-function limitsAt (config: LogConfig, { local, limit, hiddenBytes }: RetentionMoment): RetentionLimits {
-  const isArchived = local !== undefined
-  return { ...local ?? config, limit: Math.min(limit, local?.end ?? limit) as Offset, hiddenBytes, isArchived }
-}
-
 /** Applies retention to one log. It reads the timestamps of each closed segment from its files only once. */
 export class Retention {
+  /** Where the leader's files begin, as far as this replica has been told. */
+  leaderStart = 0
   /** The newest check. One that comes while timestamps are being read takes the place of the earlier one. */
   #moment: RetentionMoment | undefined
   readonly #disk: Disk
-  readonly #scan: Scan
   readonly #onExpired: OnExpired
   readonly #files: LogFiles
   readonly #jobs: LogJobs
   /** The segments from this offset on could still grow at the last {@link dateSegments}. */
   #growingFrom = 0
 
-  constructor (
-    options: { readonly disk: Disk, readonly scan?: Scan, readonly onExpired?: OnExpired },
-    files: LogFiles,
-    jobs: LogJobs
-  ) {
+  constructor (options: { readonly disk: Disk, readonly onExpired?: OnExpired }, files: LogFiles, jobs: LogJobs) {
     this.#disk = options.disk
-    this.#scan = options.scan ?? (async request => await scanFile(options.disk, request))
     this.#onExpired = options.onExpired ?? (() => {})
     this.#files = files
     this.#jobs = jobs
@@ -172,17 +176,16 @@ export class Retention {
    */
   check (config: LogConfig, moment: RetentionMoment, out: EffectSink): Offset | undefined {
     this.#moment = moment
+    for (const segment of this.#files.readableSegments) segment.quietMs ??= moment.wallMs
     const closed = this.#closed
     if (closed.length === 0 || this.#jobs.has('retention')) return undefined
-    const { retentionMs } = moment.local ?? config
-    const oldestMs = moment.expiryMs - retentionMs
-    if (retentionMs < 0 || isTooOld(closed[0]!, oldestMs, moment.wallMs) !== undefined) {
-      return this.expired(config, moment)
-    }
+    const limits = this.#limitsAt(config, moment)
+    if (limits.retentionMs < 0 || closed[0]!.writtenMs !== undefined) return this.expired(config, moment)
+    const ends = this.#files.readableSegments.slice(1).map(({ base }) => base)
     this.#jobs.start('retention', out, async () => {
-      for (const segment of closed) {
-        await this.#loadTimestamps(segment, oldestMs, moment.wallMs)
-        if (isTooOld(segment, oldestMs, moment.wallMs) === false) break
+      for (const [index, segment] of closed.entries()) {
+        await loadTimes(this.#disk, this.#files.directory, segment)
+        if (!isTooOld(segment, ends[index]!, limits, moment.wallMs, moment.expiryMs)) break
       }
       return this.#moment
     })
@@ -201,8 +204,8 @@ export class Retention {
     const [oldest] = this.#closed
     if (oldest === undefined) return false
     const { wallMs, expiryMs } = moment
-    const limits = limitsAt(config, moment)
-    if (limits.retentionMs >= 0 && isTooOld(oldest, expiryMs - limits.retentionMs, wallMs) === undefined) return true
+    const limits = this.#limitsAt(config, moment)
+    if (limits.retentionMs >= 0 && oldest.writtenMs === undefined) return true
     return expiredSegments(this.#files.readableSegments, limits, wallMs, expiryMs).count > 0
   }
 
@@ -212,31 +215,19 @@ export class Retention {
     return segments.slice(0, Math.max(0, segments.indexOf(writing)))
   }
 
-  async #loadTimestamps (segment: Segment, oldestMs: number, wallMs: number): Promise<void> {
-    const { directory } = this.#files
-    const { base, size, version } = segment
-    const path = segmentPath(directory, base, 'log')
-    await loadTimes(this.#disk, directory, segment)
-    const { writtenMs } = segment
-    if (segment.version !== version || writtenMs === undefined) return
-    if (isTooOld(segment, oldestMs, wallMs) !== undefined) return
-    const { fault, maxTimestamp } = await this.#scan({
-      path,
-      fromPosition: 0,
-      fromOffset: base,
-      toPosition: size,
-      indexIntervalBytes: Infinity,
-      proofDistance: Infinity,
-      untimedMs: writtenMs
-    })
-    if (segment.version !== version) return
-    segment.maxTimestamp = fault ? writtenMs : maxTimestamp
-    segment.timesRead = true
+  #limitsAt (config: LogConfig, { local, limit, hiddenBytes }: RetentionMoment): RetentionLimits {
+    return {
+      ...local ?? config,
+      limit: Math.min(limit, local?.end ?? limit) as Offset,
+      hiddenBytes,
+      isArchived: local !== undefined,
+      leaderStart: this.#files.visibility.runs.skip(this.leaderStart)
+    }
   }
 
   expired (config: LogConfig, moment: RetentionMoment): Offset | undefined {
     const { readableSegments: segments, startOffset } = this.#files
-    const expired = expiredSegments(segments, limitsAt(config, moment), moment.wallMs, moment.expiryMs)
+    const expired = expiredSegments(segments, this.#limitsAt(config, moment), moment.wallMs, moment.expiryMs)
     let count = Math.min(expired.count, this.#closed.length)
     const permitted = count > 0 ? moment.local?.permit?.(segments[count]!.base) : undefined
     while (count > 0 && segments[count]!.base > (permitted ?? Infinity)) count--

@@ -69,9 +69,10 @@ export class Segment {
   /** A date by which all its records were written, if `writtenMs` may be too early. See `Log.dateSegments`. */
   seenMs: number | undefined
   /**
-   * Whether `maxTimestamp` was computed from the records. Earlier versions stored batches whose headers understate it.
+   * The date of the first retention check after its last message, in this process. `writtenMs` may be far later,
+   * because elections and failed writes touch the file too, and the machine's clock may be ahead.
    */
-  timesRead = false
+  quietMs: number | undefined
   /** The indexes, which stay in memory until the segment is closed and their files are complete. */
   index: OffsetIndex | undefined
   timeIndex: TimeIndex | undefined
@@ -107,6 +108,7 @@ export class Segment {
       this.#indexedPosition = this.size
     }
     this.size += bytes
+    if (maxTimestamp >= 0) this.quietMs = undefined
     if (maxTimestamp > this.maxTimestamp!) {
       this.maxTimestamp = maxTimestamp
       this.maxTimestampOffset = baseOffset
@@ -164,7 +166,6 @@ export class Segment {
   truncate (offset: Offset, position: number): void {
     this.version = ++newestVersion
     this.writtenMs = this.seenMs = undefined
-    this.timesRead = false
     this.hasAborted = false
     this.size = position
     this.writtenSize = Math.min(this.writtenSize, position)

@@ -66,16 +66,15 @@ t.test('a burst of small segments expires down to retention.bytes', async t => {
 })
 
 t.test('a segment does not wait for a much younger one of the same backlog to expire', async t => {
-  const retentionMs = 3_600_000
+  const retentionMs = 120_000
   const { cluster, hooks, start } = await openSite(t, { ...alone, config: { retentionMs } })
-  const wallMs = cluster.scheduler.clock.wallMs()
   hooks.isDown = true
   for (let i = 0; i < 11; i++) {
-    const timestamp = Math.floor(i < 5 ? wallMs - retentionMs + 20_000 : wallMs)
-    const records = buildBatch({ records: [{ value: 'x'.repeat(330) }], timestamp })
+    if (i === 5) await cluster.run(retentionMs / 2)
+    const records = buildBatch({ records: [{ value: 'x'.repeat(330) }], timestamp: 0 })
     await cluster.call(cluster.leader!, { kind: 'append', acks: -1, records })
   }
   hooks.isDown = false
-  await cluster.run(30_000)
+  await cluster.run(retentionMs - 10_000)
   t.equal(await start(), 5)
 })
