@@ -17,10 +17,10 @@ async function send ({ customer, text }) {
 }
 
 // The header holds seconds or a date, or is missing. A wrong value must not hold the mail for more than a day.
-function retryAfterMs ({ headers }) {
+function retryAfter ({ headers }) {
   const text = headers.get('retry-after') ?? ''
   const ms = /^\d+$/.test(text) ? Number(text) * 1000 : Date.parse(text) - Date.now()
-  return ms > 0 ? Math.min(ms, 86_400_000) : 30_000
+  return ms > 0 ? `${Math.min(ms, 86_400_000)}ms` : '30s'
 }
 
 // In production, set the limits in a setup script, so that a starting worker does not undo an operator's changes.
@@ -30,7 +30,7 @@ const mailer = new Task(client.jobs(), {
   concurrency: 10,
   handler: async (mail, { postpone }) => {
     const response = await send(mail)
-    if (response.status === 429) return postpone(retryAfterMs(response), { holdKey: true })
+    if (response.status === 429) return postpone(retryAfter(response), { holdKey: true })
     if (!response.ok) throw new Error(`the provider responded with ${response.status}`)
   }
 })

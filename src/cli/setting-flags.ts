@@ -6,7 +6,6 @@ import { ErrorCode } from '../protocol/domain/error-code.ts'
 import { isUnknownSetting } from '../protocol/domain/refusal-texts.ts'
 import type { ClientFlags } from './client-session.ts'
 import { usageError } from './failure.ts'
-import { printNote } from './terminal/output.ts'
 
 export interface Setting {
   readonly name: string
@@ -20,7 +19,9 @@ interface Change {
 }
 
 const plainValue = (name: string, text: string): string =>
-  withoutUnit(name, text, warning => printNote(`ringmq: ${warning}`))
+  withoutUnit(name, text, problem => {
+    throw usageError(problem)
+  })
 
 export function settingsOf ({ set = [] }: Pick<ClientFlags, 'set'>, read = plainValue): Setting[] {
   return set.map(word => {

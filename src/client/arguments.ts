@@ -1,6 +1,6 @@
 /** The argument types that the client's methods share, and their validation. */
 import { suggestion } from '../base/text/nearest.ts'
-import { durationWarning, parseDuration, parseSize, timeMsMin } from '../base/text/units.ts'
+import { parseDuration, parseSize, timeMsMin } from '../base/text/units.ts'
 import { isDate, isMap, isUint8Array } from '../base/host/realms.ts'
 import { invalidArgument, RingMQError } from './errors/error.ts'
 import { warnOnce } from './warnings.ts'
@@ -73,8 +73,6 @@ export function durationMs (duration: Duration): number | undefined {
   if (known !== undefined) return known
   const ms = /[a-z]$/i.test(duration) ? wholeMs(parseDuration(duration)) : undefined
   if (ms === undefined) return undefined
-  const warning = durationWarning(duration)
-  if (warning !== undefined) warnOnce(warning)
   if (parsedDurations.size === parsedDurationsMax) parsedDurations.clear()
   parsedDurations.set(duration, ms)
   return ms

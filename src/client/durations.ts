@@ -1,9 +1,9 @@
 /** Validates the waits and time limits of jobs and of failed messages. */
 import { programClock } from '../base/host/program-time.ts'
 import { isDate } from '../base/host/realms.ts'
+import { missingUnit, type Quantity } from '../base/text/units.ts'
 import { allowedDuration, type Duration, durationMs, requireMoment } from './arguments.ts'
 import { invalidArgument, RingMQError } from './errors/error.ts'
-import { warnOnce } from './warnings.ts'
 
 export const dayMs = 86_400_000
 export const jobWaitDaysMax = 3650
@@ -39,16 +39,12 @@ export function invalidDuration (name: string, duration: unknown, range: string)
     : invalidArgument(name, duration, `${allowedDuration}, ${range}`)
 }
 
-/**
- * Warns once of a bare number that is so small that it was probably meant in seconds. A fraction with more digits than
- * 2.5 comes from a computation, such as jitter. A whole number may too, so `postpone` says what to write then.
- */
-export function warnIfSeconds (name: string, ms: Duration | Date | undefined, usualMsMin = 1000): void {
-  if (typeof ms !== 'number' || ms < 1 || ms >= usualMsMin || !/^(\d+|\d\.\d)$/.test(String(ms))) return
-  // eslint-disable-next-line no-template-curly-in-string
-  const computed = name === 'postpone' ? '; give a computed wait its unit too, as in postpone(`${wait}ms`)' : ''
-  warnOnce(
-    `${name}: ${ms} means milliseconds; write '${ms}s' for seconds, or '${ms}ms' if that is meant${computed}`,
-    `bare ${name}`
-  )
+export function refuseUnit (problem: string): never {
+  throw new RingMQError('INVALID_ARGUMENT', problem)
+}
+
+/** Refuses a plain number that was probably meant in seconds. @throws RingMQError  INVALID_ARGUMENT */
+export function requireUnit (name: string, duration: Duration | Date | undefined, quantity: Quantity = 'wait'): void {
+  const problem = typeof duration === 'number' ? missingUnit(duration, quantity) : undefined
+  if (problem !== undefined) refuseUnit(`${name}: ${problem}`)
 }

@@ -192,13 +192,15 @@ export const settings = {
     'log.retention_ms',
     '7d',
     orUnlimited(duration(1)),
-    'A segment is deleted when its newest record is older than this'
+    'A segment is deleted when its newest timestamp and its last write are older than this',
+    { quantity: 'retention' }
   ),
   logRetentionBytes: setting(
     'log.retention_bytes',
     -1,
     orUnlimited(size(0, Number.MAX_SAFE_INTEGER)),
-    'Size of a partition above which its oldest segments are deleted'
+    'Size of a partition above which its oldest segments are deleted',
+    { quantity: 'retainedSize' }
   ),
 
   performanceWriteCacheBytes: setting(

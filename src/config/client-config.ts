@@ -10,6 +10,7 @@ import {
   type Given,
   integer,
   maxInt32,
+  missingUnits,
   mistakenPlaces,
   oneOf,
   path,
@@ -111,10 +112,10 @@ export function loadClient (
   }
   const config = checkValues(clientSettings, given, problems)
   const mistakes = mistakenPlaces(clientSettings, given)
-  problems.push(...mistakes.problems)
+  problems.push(...mistakes.problems, ...missingUnits(clientSettings, given))
   warnings.push(...mistakes.warnings)
   if (problems.length > 0) throw new ConfigError(problems)
-  warnings.push(...unknownVariables(environment), ...suspiciousValues(clientSettings, given, config))
+  warnings.push(...unknownVariables(environment), ...suspiciousValues(clientSettings, given))
   return {
     // Node.js would fire a longer timer at once.
     config: { ...config, timeoutMs: Math.min(config.timeoutMs, maxInt32) },

@@ -15,6 +15,7 @@ import {
   checkValues,
   ConfigError,
   type Given,
+  missingUnits,
   mistakenPlaces,
   type Setting,
   suspiciousValues,
@@ -73,14 +74,14 @@ export function loadConfig (sources: ConfigSources): LoadedConfig {
     }
   }
   const mistakes = mistakenPlaces(settings, given)
-  const config = check(given, [...problems, ...mistakes.problems])
+  const config = check(given, [...problems, ...mistakes.problems, ...missingUnits(settings, given)])
   const refusals = startProblems(config, name => given.has(name))
   if (refusals.length > 0) throw new ConfigError(refusals)
   const places = new Map([...given].map(([name, { from }]) => [name as SettingName, from]))
   warnings.push(
     ...unusedSettings(places),
     ...mistakes.warnings,
-    ...suspiciousValues(settings, given, config)
+    ...suspiciousValues(settings, given)
   )
   return { config, given: places, warnings }
 }
@@ -114,13 +115,18 @@ function unusedSettings (given: ReadonlyMap<SettingName, string>): string[] {
   })
 }
 
-/** Returns a warning for each option of an embedded broker that has no effect or a suspicious value. */
+/**
+ * Returns a warning for each option of an embedded broker that has no effect or a suspicious value.
+ * @throws ConfigError  if a small retention lacks its unit
+ */
 export function optionWarnings (options: object): string[] {
   const known = Object.entries(options).filter(([name, value]) => Object.hasOwn(settings, name) && value !== undefined)
   const places = new Map(known.map(([name]) => [name as SettingName, `option ${name}`]))
   const given = new Map(known.map(([name, value]) => [name, { value, from: `option ${name}`, typed: name }]))
+  const ambiguous = missingUnits(settings, given)
+  if (ambiguous.length > 0) throw new ConfigError(ambiguous)
   const { problems, warnings } = mistakenPlaces(settings, given)
-  return [...unusedSettings(places), ...problems, ...warnings, ...suspiciousValues(settings, given, {})]
+  return [...unusedSettings(places), ...problems, ...warnings, ...suspiciousValues(settings, given)]
 }
 
 const withUnit = (value: unknown, unit: string | undefined): unknown =>

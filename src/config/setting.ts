@@ -7,12 +7,12 @@ import { expandHome, homeWarning } from './home-path.ts'
 import { mistakeInAddresses, mistakeInPath } from './script-mistakes.ts'
 import {
   type DurationUnit,
-  durationWarning,
   exactDuration,
   exactSize,
+  missingUnit,
   parseDuration,
   parseSize,
-  retentionWarning,
+  type Quantity,
   type SizeUnit
 } from '../base/text/units.ts'
 import { recogniseCopies } from '../base/host/copies.ts'
@@ -47,6 +47,8 @@ export interface Setting<T = unknown> extends Kind<T> {
   readonly unused?: Unused
   /** Set if the value may hold secrets. Whatever prints settings must use {@link shownValue}. */
   readonly isSecret?: true
+  /** Set if a small number without a unit is refused from any source. */
+  readonly quantity?: Quantity
 }
 
 /** Returns a setting's value for logs, errors and other output, without its secrets. */
@@ -339,7 +341,7 @@ export const setting = <T>(
   fallback: Setting['fallback'],
   kind: Kind<T>,
   meaning: string,
-  more: Pick<Setting, 'alias' | 'short' | 'unused' | 'isSecret' | 'shownDefault'> = {}
+  more: Pick<Setting, 'alias' | 'short' | 'unused' | 'isSecret' | 'shownDefault' | 'quantity'> = {}
 ): Setting<T> => ({ key, fallback, ...kind, meaning, ...more })
 
 /** The validated values by setting name. */
@@ -381,28 +383,26 @@ const hintOn = (value: unknown): string =>
 /** Formats a rejected value for an error message, without its secrets. Any key or value of an object could be one. */
 export const quoted = (value: unknown): string => isQuotable(value) ? JSON.stringify(masked(value)) : 'the value'
 
-const secondMs = 1000
-/** If a duration is normally seconds or longer, a plain number below this probably lacks its unit by mistake. */
-const suspiciousMs = 100
-
-/** Warns of likely mistakes, such as `timeout: 5` (read as 5 ms), an ambiguous `6M`, or a folder named `~`. */
-export function suspiciousValues (
-  settings: Record<string, Setting>,
-  given: ReadonlyMap<string, Given>,
-  values: Readonly<Record<string, unknown>>
-): string[] {
+/** Describes the small numbers that lack a unit, such as a retention of `7`, or `timeout: 5` in a file. */
+export function missingUnits (settings: Record<string, Setting>, given: ReadonlyMap<string, Given>): string[] {
   return [...given].flatMap(([name, { value, from, typed }]) => {
-    const { key, unit, fallback, place } = settings[name]!
-    const warning = place === 'path' || place === 'store'
-      ? homeWarning(String(value))
-      : unit === 'ms'
-      ? durationWarning(value) ?? (key === 'log.retention_ms' ? retentionWarning(value) : undefined)
-      : undefined
-    if (warning !== undefined) return [`${typed ?? `${key} (from ${from})`}: ${warning}`]
-    const isSuspicious = typed === undefined && unit === 'ms' && !key.endsWith('_ms') && /^\d+$/.test(String(value)) &&
-      values[name] === Number(value) &&
-      Number(value) > 0 && Number(value) < suspiciousMs && (parseDuration(fallback) ?? 0) >= secondMs
-    return isSuspicious ? [`${key} (from ${from}) is ${value} milliseconds; for seconds write ${value}s`] : []
+    const { key, unit, fallback, schema, quantity } = settings[name]!
+    const takesSeconds = typed === undefined && unit === 'ms' && !key.endsWith('_ms') &&
+      (parseDuration(fallback) ?? 0) >= 1000
+    const parsed = quantity !== undefined || takesSeconds ? v.safeParse(schema, value) : undefined
+    // A plain number may count hours or days instead.
+    const isPlain = parsed?.success === true && parsed.output === Number(value)
+    const problem = isPlain ? missingUnit(value, quantity ?? 'setting') : undefined
+    return problem === undefined ? [] : [`${typed ?? `${key} (from ${from})`}: ${problem}`]
+  })
+}
+
+/** Warns of a folder named `~`. */
+export function suspiciousValues (settings: Record<string, Setting>, given: ReadonlyMap<string, Given>): string[] {
+  return [...given].flatMap(([name, { value, from, typed }]) => {
+    const { key, place } = settings[name]!
+    const warning = place === 'path' || place === 'store' ? homeWarning(String(value)) : undefined
+    return warning === undefined ? [] : [`${typed ?? `${key} (from ${from})`}: ${warning}`]
   })
 }
 

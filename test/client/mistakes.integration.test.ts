@@ -44,26 +44,19 @@ t.test('send warns once of options after the message, but not of an index', asyn
   t.equal(warnings.length, 1)
 })
 
-t.test('a TTR that was probably meant in seconds gets one warning', async t => {
+t.test('the durations of jobs that were probably meant in seconds are refused', async t => {
   await using queue = await new JobQueue().start()
-  const warnings = warningsOf(t)
-  for (const ttr of ['30ms', 1000] as const) await queue.put('a', 'x', { ttr })
-  t.same(warnings, [])
-  for (const ttr of [30, 60]) await queue.put('a', 'x', { ttr })
-  t.same(warnings, ["ttr: 30 means milliseconds; write '30s' for seconds, or '30ms' if that is meant"])
-})
-
-t.test('other durations of jobs that were probably meant in seconds get a warning each', async t => {
-  await using queue = await new JobQueue().start()
-  const warnings = warningsOf(t)
-  await queue.put('b', '', { keep: 60_000 })
-  await queue.setLimits('b', { rate: 5, per: 1000 })
-  t.same(warnings, [])
-  await queue.setLimits('b', { rate: 5, per: 1 })
-  await queue.put('a', '', { keep: 3600 })
-  new Task(queue, { topic: 'a', timeout: 999, handler: (_, { postpone }) => postpone(900) }).start()
-  await until(() => warnings.length === 4)
-  t.match(warnings, [/^per: 1 means/, /^keep: 3600 means/, /^timeout: 999 means/, /^postpone: 900 means/])
+  const refusal = (start: string) => ({ code: 'INVALID_ARGUMENT', message: new RegExp(`^${start} needs a unit`) })
+  await t.rejects(queue.put('a', '', { ttr: 30 }), refusal('ttr: 30'))
+  await t.rejects(queue.put('a', '', { keep: 3600 }), refusal('keep: 3600'))
+  await t.rejects(queue.put('a', '', { keepFailed: 604_800 }), refusal('keepFailed: 604800'))
+  await t.rejects(queue.setLimits('a', { rate: 5, per: 1 }), refusal('per: 1'))
+  t.throws(() => new Task(queue, { topic: 'a', timeout: 999 }), refusal('timeout: 999'))
+  await queue.put('a', '1', { ttr: 1000, keep: 60_000, keepFailed: '30ms' })
+  const failure = new Promise(resolve => {
+    new Task(queue, { topic: 'a', retries: 0, handler: (_, { postpone }) => postpone(900), onError: resolve }).start()
+  })
+  t.match(await failure, refusal('postpone: 900'))
 })
 
 t.test('a session timeout that the brokers refuse is named with the usual range', async t => {

@@ -215,14 +215,17 @@ t.test('empty variables', async t => {
   }
 })
 
-t.test('a home folder that nobody expands is told', async t => {
-  t.match(loadConfig({ file: file('log.retention_ms: 7') }).warnings, [
-    /^log.retention_ms .*: 7 means milliseconds.*write 7d$/
-  ])
-  t.match(loadConfig({ flags: { logRetentionMs: '6M' } }), {
-    config: { logRetentionMs: 360_000 },
-    warnings: [/^--log-retention-ms: 6M means minutes/]
-  })
+t.test('a retention needs a clear unit, from every source', async t => {
+  t.match(problemsOf(() => loadConfig({ file: file('log.retention_ms: 7') })), [/^log.retention_ms .*write 7d/])
+  for (const flags of [{ logRetentionMs: '6M' }, { logRetentionMs: '2160' }, { logRetentionBytes: '50' }]) {
+    t.match(problemsOf(() => loadConfig({ flags })), [/^--log-retention-/])
+  }
+  t.match(problemsOf(() => optionWarnings({ logRetentionMs: 7 })), [/^logRetentionMs: 7 needs a unit/])
+  const { config } = loadConfig({ flags: { logRetentionMs: '7ms' } })
+  t.equal(brokerConfig(config).logRetentionMs, 7)
+})
+
+t.test('a tilde within a name is no home folder', async t => {
   t.same(loadConfig({ flags: { dataDir: 'data~' } }).warnings, [])
 })
 

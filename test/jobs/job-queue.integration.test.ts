@@ -70,7 +70,7 @@ t.test('a waiting worker gets a job when its delay or the TTR of another worker 
   const job = await reserveDuring(21)
   t.match(job, { attempts: 1, body: Buffer.from('later') })
   await queue.delete(job!)
-  await queue.put('a', 'abandoned', { ttr: 20 })
+  await queue.put('a', 'abandoned', { ttr: '20ms' })
   const [first, second] = [await queue.reserve('a'), await reserveDuring(21)]
   t.match(second, { id: first!.id, attempts: 2 })
   await t.rejects(queue.release(first!), { code: 'NOT_RESERVED' })
@@ -173,7 +173,7 @@ t.test('a stop ends waits, lets workers finish, and then refuses everything', as
 
 t.test('a stop does not wait for ever for a worker that never finishes', async () => {
   const queue = await start()
-  await queue.putBatch([{ topic: 'a', body: 'x' }, { topic: 'b', body: 'y', ttr: 1 }])
+  await queue.putBatch([{ topic: 'a', body: 'x' }, { topic: 'b', body: 'y', ttr: '1ms' }])
   await queue.reserve('b')
   await queue.reserve('a')
   await queue.stop({ timeout: 1 })

@@ -259,7 +259,7 @@ const rows: Record<string, Row> = {
       const { id, runs } = await cell.handle(async (_, { cutoff }) => {
         await once(cutoff, 'abort')
         throw cutoff.reason
-      }, { timeout: 10, retries: 1, backOff: 0 })
+      }, { timeout: '10ms', retries: 1, backOff: 0 })
       await cell.until(id, 'buried')
       t.strictSame([runs, cell.errors], [[id, id], [`${id} TIMEOUT`, `${id} TIMEOUT`]], 'a timeout is a failure')
     }

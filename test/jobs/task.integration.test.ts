@@ -96,7 +96,7 @@ t.test('a handler may take longer than the TTR', async t => {
     onError: error => errors.push(error)
   })
   task.start()
-  await task.put('x', { ttr: 100 })
+  await task.put('x', { ttr: '100ms' })
   await until(async () => (await queue.allStats()).size === 0)
   t.strictSame([isDone, errors], [true, []])
 })
@@ -153,7 +153,7 @@ t.test('a handler is told to end when its time is over', async t => {
       throw cutoff.reason
     },
     retries: 0,
-    timeout: 1,
+    timeout: '1ms',
     onError: error => errors.push(codeOf(error))
   })
   task.start()
@@ -213,7 +213,7 @@ t.test('a handler that does not heed its signal loses the job, and keeps its slo
       else done.push(value)
     },
     retries: 0,
-    timeout: 1,
+    timeout: '1ms',
     onError: error => errors.push(codeOf(error))
   })
   task.start()
@@ -388,7 +388,7 @@ t.test('postponing and releasing use up no retries, also when the handler does n
       const run = attempts.push(job.attempts)
       if (run <= 3) await postpone('1ms')
       else if (run <= 6) await queue.release(job, { delay: 1, postpone: true })
-      else if (run <= 9) postpone(1).catch(() => {})
+      else if (run <= 9) postpone('1ms').catch(() => {})
       else if (run === 10) postpone('soon' as '1s').catch(() => {})
       else throw Object.assign(new Error('broken'), { code: 'BROKEN' })
     },
@@ -515,11 +515,11 @@ t.test('a handler that hangs beyond its timeout has failed, and its job has not 
     concurrency: 2,
     retries: 1,
     backOff: 0,
-    timeout: 1,
+    timeout: '1ms',
     onError: () => {}
   })
   task.start()
-  const id = await task.put(undefined, { ttr: 200 })
+  const id = await task.put(undefined, { ttr: '200ms' })
   await until(async () => (await queue.stats('a')).buried === 1)
   t.match(await queue.peek(id), { attempts: 2, crashes: 0 })
 })

@@ -36,7 +36,7 @@ const isoDuration = /^P(?=.)(\d+W)?(\d+D)?(?:T(?=.)(\d+H)?(\d+M)?(\d+(?:\.\d+)?S
 
 /**
  * Returns rounded milliseconds, or undefined if `value` is not a duration. Several parts must go from the largest unit
- * to the smallest.
+ * to the smallest. `6M` is refused, because it could be minutes or months.
  *
  * @param bare  the unit of a plain number
  */
@@ -44,6 +44,7 @@ export function parseDuration (value: unknown, bare: DurationUnit = 'ms'): numbe
   if (typeof value !== 'string') return scaled(value, durationMs[bare])
   const trimmed = value.trim()
   if (numberPattern.test(trimmed)) return scaled(Number(trimmed), durationMs[bare])
+  if (/^[\d.]+\s*M$/.test(trimmed)) return undefined
   const text = isoDuration.exec(trimmed)?.slice(1).join('') ?? trimmed
   let sumMs = 0
   let previousUnitMs = Infinity
@@ -58,19 +59,26 @@ export function parseDuration (value: unknown, bare: DurationUnit = 'ms'): numbe
   return end > 0 && end === text.length ? Math.round(sumMs) : undefined
 }
 
-/** Returns a warning for a duration such as `6M`, which is six minutes and may have been meant as six months. */
-export function durationWarning (value: unknown): string | undefined {
-  const count = typeof value === 'string' ? /^\s*(\d+(?:\.\d+)?)\s*M\s*$/.exec(value)?.[1] : undefined
-  if (count === undefined) return undefined
-  const days = Math.round(Number(count) * 30)
-  return `${count}M means minutes, not months; write ${count}m for minutes, or ${days}d for about that many months`
-}
+/** Below which value a plain number was probably meant in another unit, that unit, and the one that it would have. */
+const doubts = {
+  setting: [100, 's', 'ms'],
+  wait: [1000, 's', 'ms'],
+  keep: [Infinity, 's', 'ms'],
+  retention: [durationMs.h, 'd', 'ms'],
+  retainedSize: [1000, 'GB', 'B']
+} as const
+export type Quantity = keyof typeof doubts
 
-/** Returns a warning for a retention without a unit that is below a second, and so was probably meant in days. */
-export function retentionWarning (value: unknown): string | undefined {
-  const text = String(value).trim()
-  if (!/^[1-9]\d{0,2}$/.test(text)) return undefined
-  return `${text} means milliseconds, so messages are deleted almost at once; for days write ${text}d`
+/**
+ * Returns the reason to refuse a plain number that probably lacks its unit, or undefined. Multiples of 1000 pass, and
+ * so does a fraction with more digits than 2.5, which comes from a computation such as jitter.
+ */
+export function missingUnit (value: unknown, quantity: Quantity): string | undefined {
+  const [clearFrom, likely, plain] = doubts[quantity]
+  const count = Number(value)
+  if (!(count >= 1 && count < clearFrom) || count % 1000 === 0) return undefined
+  if (!/^(\d+|\d\.\d)$/.test(String(count))) return undefined
+  return `${count} needs a unit; write ${count}${likely}, for example, or ${count}${plain} if that is meant`
 }
 
 /**

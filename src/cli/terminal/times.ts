@@ -1,8 +1,7 @@
 /** Parses the dates and durations in flags, and formats durations for output. */
 import { parseIsoMoment } from '../../base/text/moment.ts'
-import { durationWarning, parseDuration } from '../../base/text/units.ts'
+import { parseDuration } from '../../base/text/units.ts'
 import { usageError } from '../failure.ts'
-import { printNote } from './output.ts'
 
 export { spanAsText } from '../../base/text/span.ts'
 
@@ -20,8 +19,6 @@ export function parseMoment (flag: string, text: string, allowed = 'a time such 
  * @throws CliError
  */
 export function parseSpan (flag: string, text: string): number {
-  const warning = durationWarning(text)
-  if (warning !== undefined) printNote(`ringmq: ${flag}: ${warning}`)
   // A plain number is rejected because its unit is ambiguous, except for 0.
   return (/[a-z]\s*$|^0$/i.test(text) ? parseDuration(text) : undefined) ??
     reject(flag, text, 'a duration such as 30m, 1h or PT1H')

@@ -11,6 +11,7 @@ import { requireWhole } from '../consumer/consumer-options.ts'
 import { BrokerError, ignoreDenial, withLaterRetry } from '../errors/broker-error.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { isRetriable, retrying } from '../deadlines.ts'
+import { refuseUnit } from '../durations.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { Acl, AclFilter } from './acls.ts'
 import type { BlockedKey } from './blocked-keys.ts'
@@ -713,7 +714,7 @@ function warnOfChanges (config: Readonly<Record<string, unknown>>, warningsOf: t
 }
 
 function setting (name: string, value: string): { name: string, value: string } {
-  return { name, value: withoutUnit(name, String(value), warnOnce) }
+  return { name, value: withoutUnit(name, String(value), refuseUnit) }
 }
 
 const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) > 0

@@ -13,8 +13,8 @@ import type { Cluster } from '../cluster/cluster.ts'
 import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
 import { TopicRouter } from '../cluster/topic-router.ts'
 import { outlastElection } from '../cluster/elections.ts'
+import { refuseUnit } from '../durations.ts'
 import { BrokerError, check, ignoreDenial } from '../errors/broker-error.ts'
-import { RingMQError } from '../errors/error.ts'
 import { MessageSchedules } from '../schedules/message-schedules.ts'
 
 /** The value of a setting in the topics that have none of their own. */
@@ -69,7 +69,9 @@ export async function alterTopicDefaults (
   const configs = changes.map(({ name: given, value }) => {
     const name = topicSetting(given)?.brokerWide ?? given
     const setting = settingsByDefault.get(name)
-    if (value !== null) return { name, configOperation: set, value: withoutUnit(setting?.name ?? name, value, refuse) }
+    if (value !== null) {
+      return { name, configOperation: set, value: withoutUnit(setting?.name ?? name, value, refuseUnit) }
+    }
     // The broker explains a wrong name only if it is set, and would report this removal as done.
     if (setting === undefined) {
       throw new BrokerError(ErrorCode.INVALID_CONFIG, `there is no default ${name}${similar(name)}`)
@@ -104,11 +106,6 @@ async function checkSchedules (cluster: Cluster): Promise<void> {
     `a default of cleanup.policy=compact would stop the schedules of topic ${stopped[0]}${more}; ` +
       'first give such topics their own cleanup.policy=delete'
   )
-}
-
-/** A mere warning about a doubtful duration would come too late, because a default can empty every topic at once. */
-function refuse (doubt: string): never {
-  throw new RingMQError('INVALID_ARGUMENT', `no default was changed, because a duration needs a clear unit: ${doubt}`)
 }
 
 const similar = (name: string): string => suggestion(name, Array.from(settingsByDefault.values(), one => one.name))

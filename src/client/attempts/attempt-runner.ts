@@ -4,7 +4,7 @@ import { programClock } from '../../base/host/program-time.ts'
 import { isPlainObject } from '../../base/host/realms.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { allowedDuration, type Duration, optionsProblem } from '../arguments.ts'
-import { checkedDelay, warnIfSeconds } from '../durations.ts'
+import { checkedDelay, requireUnit } from '../durations.ts'
 import { errorText } from '../errors/error-text.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { TryAgainError } from '../errors/try-again-error.ts'
@@ -79,7 +79,7 @@ export class AttemptRunner<Subject> {
       return waitMsAfter({ retries: 1, waits }, 1, undefined, cryptoRandom)!
     }
     const delayMs = checkedDelay(delay, waits.daysMax)
-    warnIfSeconds('postpone', delay)
+    requireUnit('postpone', delay)
     if (delayMs === 0 && postponements >= spinsMax) {
       warnOnce(`a handler of ${worker} keeps calling postpone with 0 or a past date, so it runs again at once`)
     }

@@ -4,7 +4,7 @@
 import { jobBounds, jobDefaults } from '../../protocol/domain/job-bounds.ts'
 import { fieldsFrom, type JobField, longestOf, optionNames } from '../../protocol/domain/job-fields.ts'
 import { type Duration, durationMs, isBytes, optionsProblem, sizeBytes } from '../../client/arguments.ts'
-import { checkedDelay, checkedDuration, invalidDuration, warnIfSeconds } from '../../client/durations.ts'
+import { checkedDelay, checkedDuration, invalidDuration, requireUnit } from '../../client/durations.ts'
 import { invalidArgument, RingMQError, shown } from '../../client/errors/error.ts'
 import type { Job } from '../job.ts'
 import type { NewJob } from '../storage/storage.ts'
@@ -102,7 +102,7 @@ export function newJob (given: JobToPut): NewJob {
   if (bytes.length > jobBounds.bodyBytesMax) {
     throw invalidArgument('body', `${bytes.length} bytes`, `at most ${jobBounds.bodyBytesMax} bytes`)
   }
-  warnIfSeconds('ttr', ttr)
+  requireUnit('ttr', ttr)
   const job = {
     topic: checkedTopic(topic),
     body: bytes,
@@ -136,8 +136,7 @@ function checkedOption (option: JobField, given: string | Duration | undefined):
   if (ms === undefined || ms < min || ms > max) {
     throw invalidDuration(name, given, `${min === 0 ? 'up' : `from ${min} ms`} to ${longestOf(option)}`)
   }
-  // Numbers are milliseconds, but 3600 or 86400 was probably meant as seconds. Warn unless it is a multiple of 1000.
-  if (ms % 1000 !== 0) warnIfSeconds(name, given as Duration, Infinity)
+  requireUnit(name, given as Duration, 'keep')
   return ms
 }
 
@@ -172,7 +171,7 @@ export function checkedPriority (priority: unknown): number | undefined {
   throw invalidArgument('priority', priority, `whole numbers from 0 to ${jobBounds.priorityMax}`)
 }
 
-export { checkedDelay, checkedDuration, warnIfSeconds }
+export { checkedDelay, checkedDuration, requireUnit }
 
 export const checkedTimeout = (timeout: Duration | undefined): number =>
   checkedDuration('timeout', timeout, 1) ?? 10_000

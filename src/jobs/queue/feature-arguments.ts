@@ -18,7 +18,7 @@ import {
   newJob,
   putOptionNames,
   rejection,
-  warnIfSeconds
+  requireUnit
 } from './arguments.ts'
 import type { ReleaseOptions, ScheduleChoice } from './queue-options.ts'
 import type { JobStorage } from '../storage/storage.ts'
@@ -162,7 +162,7 @@ function checkedPeriod (name: string, per: Duration | undefined): number {
   if (perMs === undefined || perMs < 1 || perMs > jobBounds.ratePeriodMsMax) {
     throw invalidArgument(name, per, "a duration from 1 ms to '1d'")
   }
-  warnIfSeconds(name, per)
+  requireUnit(name, per)
   return perMs
 }
 

@@ -15,7 +15,7 @@ import {
   checkedTopic,
   checkOptions,
   type PutOptions,
-  warnIfSeconds
+  requireUnit
 } from '../queue/arguments.ts'
 import type { Job } from '../job.ts'
 import type { TaskChildStatus, TaskStatus } from '../job-status.ts'
@@ -171,7 +171,7 @@ export function taskSettings (options: Partial<TaskOptions<unknown>> = {}): Task
   for (const [name, callback] of Object.entries({ handler, onGiveUp, onError })) {
     if (callback !== undefined && typeof callback !== 'function') throw invalidArgument(name, callback, 'a function')
   }
-  warnIfSeconds('timeout', options.timeout)
+  requireUnit('timeout', options.timeout)
   return {
     topic: checkedTopic(topic),
     handler,

@@ -127,7 +127,7 @@ async function fill (kafka: Planter): Promise<void> {
     const config = {
       'cleanup.policy': name === 'returned' ? 'compact' : 'delete',
       'retention.ms': '1d',
-      'retention.bytes': { sized: '1', start: '1GB' }[name] ?? '-1'
+      'retention.bytes': { sized: '1B', start: '1GB' }[name] ?? '-1'
     }
     await admin.createTopic({ name, partitions: 1, config })
     if (name === 'expired') await kafka.send(name, [...some(5, { timestamp: timestamp - 2 * 86_400_000 }), {}])

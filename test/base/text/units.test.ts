@@ -1,10 +1,10 @@
 import fc from '../../support/properties.ts'
 import t from 'tap'
 import {
-  durationWarning,
   exactDuration,
   exactSize,
   formatBytes,
+  missingUnit,
   parseDuration,
   parseSize
 } from '../../../src/base/text/units.ts'
@@ -54,13 +54,22 @@ t.test('durations in words, in several parts and in ISO 8601', async t => {
   }
 })
 
-t.test('a capital M stays minutes, with a warning', async t => {
-  t.equal(parseDuration('6M'), 360_000)
-  t.equal(
-    durationWarning('6M'),
-    '6M means minutes, not months; write 6m for minutes, or 180d for about that many months'
-  )
-  for (const clear of ['6m', '6MS', 'PT6M', '1H 30M', 6]) t.equal(durationWarning(clear), undefined, String(clear))
+t.test('a capital M alone could be months', async t => {
+  for (const text of ['6M', ' 1.5 M ']) t.equal(parseDuration(text), undefined, text)
+  t.same(['6m', '6MS', 'PT6M', '1H 30M'].map(text => parseDuration(text)), [360_000, 6, 360_000, 5_400_000])
+})
+
+t.test('a small number needs its unit, unless it is a multiple of 1000 or the result of a computation', async t => {
+  const cases = [
+    ['wait', [1, 2.5, 999], [0, 1000, 1500, 314.333, '30ms', undefined]],
+    ['keep', [3600, 604_800], [0, 60_000]],
+    ['retention', ['7', ' 2160', '604800'], ['-1', '0', '1000', '86400001', '9223372036854775807', '']],
+    ['retainedSize', ['50'], ['-1', '0', '65536', '50B']]
+  ] as const
+  for (const [quantity, refused, accepted] of cases) {
+    for (const value of refused) t.match(missingUnit(value, quantity), /needs a unit/, `${quantity} ${value}`)
+    for (const value of accepted) t.equal(missingUnit(value, quantity), undefined, `${quantity} ${value}`)
+  }
 })
 
 t.test('sizes', async t => {

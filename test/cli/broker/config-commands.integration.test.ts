@@ -189,12 +189,12 @@ t.test('what cannot be meant as it is written is refused with the reason', async
     )
   }
   t.match(await check(t, saved(t, 'discovery.timeout: 5\nlog.flush_interval_ms: 5\nraft.rtt_millisecond: 50\n')), {
-    code: 0,
-    stderr: /^ringmq: discovery\.timeout \(from \S+:1\) is 5 milliseconds; for seconds write 5s\n$/
+    code: 2,
+    stderr: /^ringmq: discovery\.timeout \(from \S+:1\): 5 needs a unit; write 5s.*\n$/
   })
   t.match(await check(t, saved(t, '{ "timeout": 5 }')), {
-    code: 0,
-    stderr: /^ringmq: timeout \(from \S+:1\) is 5 milliseconds; for seconds write 5s\n$/
+    code: 2,
+    stderr: /^ringmq: timeout \(from \S+:1\): 5 needs a unit; write 5s.*\n$/
   })
   const { code, stderr } = await check(t, saved(t, 'log_dir:\ndiscovery:\n  endpoints:\n  # - 127.0.0.1:7001\n'))
   t.equal(code, 0)

@@ -33,8 +33,8 @@ t.test('a slip that could empty every topic changes no default', async t => {
   const before = await run('--json')
   const slips = {
     'retention.ms=30': /write 30d/,
-    'log.retention.ms=168': /168 means milliseconds/,
-    'retention.ms=6M': /minutes, not months/,
+    'log.retention.ms=168': /168 needs a unit/,
+    'retention.ms=6M': /is not a duration/,
     'retention.ms': /has no value/
   }
   for (const [slip, stderr] of Object.entries(slips)) {

@@ -48,7 +48,5 @@ t.test('a moment may have the spaces that people and databases write', async t =
 
 t.test('a span that a command prints can be given to a flag', async t => {
   for (const ms of [250, 61_000, 5_400_000, 93_600_000]) t.equal(parseSpan('--delay', spanAsText(ms)), ms)
-  const notes = t.capture(console, 'error')
-  t.equal(parseSpan('--delay', '6M'), 360_000)
-  t.match(notes(), [{ args: [/^ringmq: --delay: 6M means minutes/] }])
+  t.throws(() => parseSpan('--delay', '6M'), { message: /is not allowed/ })
 })

@@ -11,7 +11,7 @@ const client = await openClient(t, broker)
 const run = async (...args: string[]): Promise<Output> => await runHere(t, [...args, '--broker', broker.address])
 
 t.test('both names do the same', async t => {
-  t.match(await run('topic', 'create', '--topic', 'both', '--partitions', '2', '--config', 'retention.ms=5'), {
+  t.match(await run('topic', 'create', '--topic', 'both', '--partitions', '2', '--config', 'retention.ms=5d'), {
     code: 0,
     stdout: 'created topic both: 2 partitions, 1 replica\n'
   })
@@ -29,10 +29,10 @@ t.test('both names do the same', async t => {
 })
 
 t.test('settings of a topic may have units', async t => {
-  const settings = ['retention.ms=7d', 'retention.bytes=10MB', 'segment.ms=1h 30m', 'ringmq.delay.max=6M']
+  const settings = ['retention.ms=7d', 'retention.bytes=10MB', 'segment.ms=1h 30m', 'ringmq.delay.max=6m']
   t.match(await run('topic', 'create', '--topic', 'units', ...settings.flatMap(setting => ['--config', setting])), {
     code: 0,
-    stderr: /^ringmq: ringmq.delay.max: 6M means minutes/
+    stderr: ''
   })
   t.match(await run('topic', 'alter', '--topic', 'units', '--config', 'segment.bytes=1 MiB'), { code: 0 })
   t.strictSame(JSON.parse((await run('topic', 'describe', '--topic', 'units', '--json')).stdout).settings, {
@@ -42,14 +42,10 @@ t.test('settings of a topic may have units', async t => {
     'ringmq.delay.max': '360000',
     'segment.bytes': '1048576'
   })
-  t.match(await run('topic', 'alter', '--topic', 'units', '--config', 'retention.ms=10MB'), {
-    code: 7,
-    stderr: /is not a duration; the units.*\n.*retention.ms is 10MB, allowed/
-  })
-  t.match(await run('topic', 'alter', '--topic', 'units', '--config', 'retention.ms=30'), {
-    code: 0,
-    stderr: /30 means milliseconds/
-  })
+  const slips = { 'ms=10MB': /is not a duration/, 'ms=6M': /is not a duration/, 'ms=30': /30d/, 'bytes=50': /50GB/ }
+  for (const [slip, stderr] of Object.entries(slips)) {
+    t.match(await run('topic', 'alter', '--topic', 'units', '--config', `retention.${slip}`), { code: 2, stderr })
+  }
 })
 
 t.test('produce says how many messages were duplicates', async t => {

@@ -34,7 +34,10 @@ t.test('a topic from its creation to its end', async t => {
   await t.rejects(admin.getTopicInfo('orders'), { code: 'UNKNOWN_TOPIC_OR_PARTITION' })
   await t.rejects(admin.createTopic({ name: 'events' }), { code: 'TOPIC_ALREADY_EXISTS' })
   await t.rejects(admin.addPartitions('events', 1), { code: 'INVALID_PARTITIONS' })
-  await t.rejects(admin.alterTopic('events', { 'retention.ms': 'long' }), { code: 'INVALID_CONFIG' })
+  await t.rejects(admin.alterTopic('events', { 'retention.ms': '-5' }), { code: 'INVALID_CONFIG' })
+  for (const value of ['long', '6M', '30']) {
+    await t.rejects(admin.alterTopic('events', { 'retention.ms': value }), { code: 'INVALID_ARGUMENT' })
+  }
   // @ts-expect-error a misspelt option
   await t.rejects(admin.createTopic({ name: 'a', partition: 3 }), {
     code: 'INVALID_ARGUMENT',

@@ -85,7 +85,9 @@ t.test('both connections respond late: batches are stored once and in order, and
 t.test('the first connection responds late with an error, which the caller gets', async t => {
   const { client, link } = await open(t)
   link.lateMs = key => key === apis.incrementalAlterConfigs.key ? lateMs : 0
-  await t.rejects(client.admin().alterTopic('missing', { 'retention.ms': '1' }), { code: 'UNKNOWN_TOPIC_OR_PARTITION' })
+  await t.rejects(client.admin().alterTopic('missing', { 'retention.ms': '1d' }), {
+    code: 'UNKNOWN_TOPIC_OR_PARTITION'
+  })
 })
 
 t.test('a stand-in that arrives after a newer commit does not move the offset back', async t => {

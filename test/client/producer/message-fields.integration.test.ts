@@ -139,14 +139,12 @@ t.test('a field without effect gets one warning, and the message is sent', async
   await client.producer().send({ ...(await read(client, 1))[0]!, topic })
   const twice = { topic, value: 'x', delay: '1h', partition: 0 }
   await client.delayedProducer().produceDelayed(twice, '1h', { idempotencyKey: 'a' })
-  await client.delayedProducer().produceDelayedAfter({ topic, value: 'x' }, '6M' as '6m')
   t.match(warnings, [
     /field header .* headers/,
     /field delay /,
-    /partition of a delayed message with an idempotency key/,
-    /6M means minutes/
+    /partition of a delayed message with an idempotency key/
   ])
-  t.equal(warnings.length, 4)
+  t.equal(warnings.length, 3)
 })
 
 t.test('a list repeats a header, and a message that is passed on keeps its repeated headers', async t => {

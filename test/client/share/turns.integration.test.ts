@@ -113,7 +113,7 @@ t.test('postponed messages that hang leave half of the handlers to a healthy key
     }
     if (!postponed.has(String(value))) {
       postponed.add(String(value))
-      return postpone(1)
+      return postpone('1ms')
     }
     hanging++
     await outage.promise

@@ -451,6 +451,10 @@ t.test('a flow runs within limits, and its results are read', async t => {
       detail: /^children\[0\]\.children\[0\]\.ttr: expected a duration/
     }
   )
+  t.match((await api('POST /flows', { ...flow, keepFailed: 604_800 })).json, {
+    status: 400,
+    detail: /keepFailed: 604800 needs a unit/
+  })
   t.has(await ok(`GET /jobs/${id}`), { state: 'blocked', children: 2, unfinishedChildren: 2, onChildFailure: 'fail' })
   t.match((await ok(`GET /jobs/${id}`)).findings, [{ code: 'blocked', detail: /children: 2/ }])
   t.equal((await api('PUT /tubes/resize/limits', { attemptsMax: 65_536 })).status, 400)

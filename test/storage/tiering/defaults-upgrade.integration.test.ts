@@ -38,7 +38,7 @@ t.test('it gets both after the upgrade, and the default retention applies', { sk
   t.same([await notes(), existsSync(storePointerOf(dataDir))], [[], false])
 
   const stored = objectsIn(archiveStore)
-  const { client } = await openTieredBroker(t, { dataDir, archiveStore, logRetentionBytes: 1, archiveGraceMs: 0 })
+  const { client } = await openTieredBroker(t, { dataDir, archiveStore, logRetentionBytes: '1B', archiveGraceMs: 0 })
   await until(() => existsSync(storePointerOf(dataDir)), 'the broker has noted its folder')
   await until(async () => (await notes())[0]?.described?.topic === 'history', 'the older topic gets its note')
   await untilCold([dataDir], id, (await fill(client, 'history', 200))[100]!)

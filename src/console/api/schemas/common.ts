@@ -1,7 +1,7 @@
 /** The schemas that many endpoints share. Times in responses are milliseconds since 1970. */
 import * as v from 'valibot'
 import { parseIsoMoment } from '../../../base/text/moment.ts'
-import { parseDuration, timeMsMin } from '../../../base/text/units.ts'
+import { missingUnit, parseDuration, type Quantity, timeMsMin } from '../../../base/text/units.ts'
 import type { Fields, Shape } from './endpoint.ts'
 
 export const doc = <S extends v.GenericSchema>(schema: S, text: string) => v.pipe(schema, v.description(text))
@@ -51,21 +51,26 @@ export const messageCount = (description: string) =>
   v.optional(doc(v.nullable(counted), `${description} Present with the option \`count\`.`))
 
 /** Accepts a number or a text, and gives the handler the number that `parse` makes of it. */
-const parsed = (allowed: string, parse: (value: string | number) => number | undefined) =>
+const parsed = (allowed: string, parse: (value: string | number) => number | undefined, quantity?: Quantity) =>
   v.pipe(
     doc(v.union([v.string(), v.number()]), `${allowed[0]!.toUpperCase()}${allowed.slice(1)}.`),
+    v.check(
+      value => quantity === undefined || missingUnit(value, quantity) === undefined,
+      ({ input }) => missingUnit(input, quantity!)!
+    ),
     v.transform(value => parse(value) ?? NaN),
     v.check(value => Number.isSafeInteger(value), `expected ${allowed}`)
   )
 
 /** A schema for a duration such as `30s`. A string without a unit is rejected as ambiguous, except for 0. */
-export const duration = (limit = '3650d', limitText = limit) =>
+export const duration = (limit = '3650d', limitText = limit, quantity?: Quantity) =>
   parsed(
     `a duration with a unit, such as 30s, 30m or 1h (in a body also milliseconds); at most ${limitText}`,
     value => {
       const ms = typeof value === 'number' || /[a-z]\s*$|^0$/i.test(value) ? parseDuration(value) : undefined
       return ms !== undefined && ms <= parseDuration(limit)! ? ms : undefined
-    }
+    },
+    quantity
   )
 
 /** A schema for a message's delay. The topic's maximum delay is enforced by the partition leader, not here. */

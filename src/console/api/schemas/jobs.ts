@@ -55,7 +55,7 @@ type OptionSchemas = {
 function optionSchema (option: JobField): v.GenericSchema {
   const { kind, min, max, help } = option
   if (kind === 'text') return v.optional(doc(boundedBytes(max), help.http))
-  const span = duration(longestOf(option), `${longestOf(option)}; ${help.http}`)
+  const span = duration(longestOf(option), `${longestOf(option)}; ${help.http}`, 'keep')
   return min === 0
     ? v.optional(span, 0)
     : v.optional(v.pipe(span, v.check(ms => ms > 0, 'expected a duration above 0')))
@@ -64,7 +64,7 @@ function optionSchema (option: JobField): v.GenericSchema {
 export const putOptions = {
   priority: v.optional(priority, 1024),
   delay: v.optional(duration(), 0),
-  ttr: v.optional(duration('24d'), '60s'),
+  ttr: v.optional(duration('24d', '24d', 'wait'), '60s'),
   ...byOption(optionSchema) as OptionSchemas
 }
 const debounceId = doc(
@@ -363,10 +363,10 @@ export const setLimits = endpoint({
     concurrency: v.optional(doc(int32(), limitTexts.concurrency), 0),
     keyConcurrency: v.optional(doc(int32(), limitTexts.keyConcurrency), 0),
     rate: v.optional(doc(int32(), limitTexts.rate), 0),
-    per: v.optional(duration('1d', '1d; the period of `rate`'), '1s'),
+    per: v.optional(duration('1d', '1d; the period of `rate`', 'wait'), '1s'),
     burst: v.optional(doc(int32(), limitTexts.burst), 0),
     keyRate: v.optional(doc(int32(), limitTexts.keyRate)),
-    keyPer: v.optional(duration('1d', '1d; the period of `keyRate`'), '1s'),
+    keyPer: v.optional(duration('1d', '1d; the period of `keyRate`', 'wait'), '1s'),
     keyBurst: v.optional(doc(int32(), limitTexts.keyBurst), 0),
     attemptsMax: v.optional(doc(whole(0, jobBounds.attemptsMax), limitTexts.attemptsMax), 0)
   })
