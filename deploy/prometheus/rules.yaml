@@ -219,9 +219,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A topic is tiered, and a broker's default retention is not that of most brokers
+          summary: A broker's default retention is not that of most brokers
           description: Start all brokers with the same log.retention_ms and log.retention_bytes. Until then, the longest applies
-            to tiered topics that have no limit of their own.
+            to topics that have no limit of their own.
       - alert: RingMQArchiveRemovalSuspended
         expr: ringmq_archive_problems{problem="copied"} > 0
         labels:

@@ -1,9 +1,10 @@
 /**
- * The retention of tiered topics. What their leader expires is gone for all replicas, so one broker's own settings must
- * not decide it. Each broker registers them, and keeps a message for as long as any broker would.
+ * One broker's own settings must not decide what is deleted. Each broker registers them, and the longest applies; see
+ * actors/controller/kept-retention.ts.
  *
- * The result also applies to a log without extents, because the first upload makes its leader's start that of all
- * replicas. `local.retention.*` deletes no message, so it still falls back on the broker's own default.
+ * What the leader of a tiered topic expires is gone for all replicas. Such a topic therefore also waits for brokers
+ * whose settings are unknown, or that suspend their expiry. That includes a log without extents, because the first
+ * upload makes its leader's start that of all replicas.
  */
 import type { Grace } from '../protocol/domain/archive.ts'
 import { isTiered } from './tiering.ts'
@@ -16,6 +17,8 @@ interface Limits {
   readonly retentionBytes: number
 }
 
+export type RetentionLimit = keyof Limits
+
 /** A broker's `log.retention_ms` and `log.retention_bytes`. */
 export interface BrokerRetention extends Limits {
   /** Whether nothing expires by age, as after a restore. That overrides a topic's own setting too. */
@@ -24,6 +27,12 @@ export interface BrokerRetention extends Limits {
   readonly graceMs?: number
   /** In the result for several brokers: whether any of them has not set the grace. */
   readonly lacksGrace?: true
+}
+
+/** What a broker's registration says about retention. */
+export interface Retaining {
+  readonly retention?: BrokerRetention | undefined
+  readonly offsetsRetentionMs?: number | undefined
 }
 
 export interface GraceSettings {
@@ -50,6 +59,26 @@ export function longestRetention (brokers: ReadonlyArray<BrokerRetention | undef
     isSuspended: all.some(({ isSuspended }) => isSuspended),
     graceMs: Math.max(0, ...all.map(({ graceMs = 0 }) => graceMs)),
     ...all.some(({ graceMs }) => graceMs === undefined) && { lacksGrace: true }
+  }
+}
+
+/** What a broker without `offsets.retention_minutes` counts as, beside one that has it. */
+const usualOffsetsMs = 7 * 86_400_000
+
+/** Returns the longest retention of offsets, or undefined if no broker has one. */
+export function longestOffsetsMs (brokers: readonly Retaining[]): number | undefined {
+  if (brokers.every(({ offsetsRetentionMs }) => offsetsRetentionMs === undefined)) return undefined
+  return Math.max(...brokers.map(({ offsetsRetentionMs = usualOffsetsMs }) => offsetsRetentionMs))
+}
+
+/** Returns the longest values among the brokers that have registered any. */
+export function longestRegistered (brokers: readonly Retaining[]): Retaining {
+  const known = brokers.filter(({ retention, offsetsRetentionMs }) => (retention ?? offsetsRetentionMs) !== undefined)
+  const retentions = known.flatMap(({ retention }) => retention ?? [])
+  const offsetsRetentionMs = longestOffsetsMs(known)
+  return {
+    ...retentions.length > 0 && { retention: longestRetention(retentions) },
+    ...offsetsRetentionMs !== undefined && { offsetsRetentionMs }
   }
 }
 

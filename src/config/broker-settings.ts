@@ -192,14 +192,16 @@ export const settings = {
     'log.retention_ms',
     '7d',
     orUnlimited(duration(1)),
-    'A segment is deleted when its newest timestamp and its last write are older than this',
+    'A segment is deleted when its newest timestamp and its last write are older than this. ' +
+      'The longest value of any broker applies, and stays if the setting is left out later',
     { quantity: 'retention' }
   ),
   logRetentionBytes: setting(
     'log.retention_bytes',
     -1,
     orUnlimited(size(0, Number.MAX_SAFE_INTEGER)),
-    'Size of a partition above which its oldest segments are deleted',
+    'Size of a partition above which its oldest segments are deleted. ' +
+      'The largest value of any broker applies, and stays if the setting is left out later',
     { quantity: 'retainedSize' }
   ),
 

@@ -4,15 +4,9 @@
  * folder.
  */
 import type { ActorId, MemberId, NodeId, TopicId } from '../../base/ids.ts'
+import type { KeptRetention } from './kept-retention.ts'
 import type { Leadership, LeadersTable } from './leaders-table.ts'
-import {
-  noNode,
-  type BrokerImage,
-  type BrokerRegistration,
-  type ClusterImage,
-  type PartitionImage,
-  type TopicImage
-} from './messages.ts'
+import { noNode, type BrokerImage, type ClusterImage, type PartitionImage, type TopicImage } from './messages.ts'
 import { othersRetention } from './metadata/others-retention.ts'
 import { laterFields, type Members } from './metadata/record.ts'
 import type { Assignment, BrokerState, MetadataState, TopicState } from './metadata/state.ts'
@@ -126,7 +120,7 @@ function nodeOf (member: MemberId, state: MetadataState): NodeId {
 export interface Self {
   readonly nodeId: NodeId
   readonly member: MemberId
-  readonly registration: BrokerRegistration
+  readonly retention: Pick<KeptRetention, 'registration' | 'brokerConfigs'>
   /** This broker's replica of the metadata group. */
   readonly replica: { readonly configuration: { readonly voters: Members } }
   readonly lag?: { readonly isBehind: boolean }
@@ -142,11 +136,12 @@ export function clusterImage (
   controller: MemberId,
   threadPorts: ReadonlyMap<MemberId, readonly number[]>
 ): ClusterImage {
+  const { registration, brokerConfigs } = self.retention
   const brokers = [...state.brokers.values()].filter(({ nodeId }) => nodeId !== self.nodeId).map(brokerImage)
   const own = state.brokers.get(self.nodeId)
   // This broker lists itself with its current address, because the one in the metadata may predate a restart.
   brokers.push(
-    brokerImage({ ...self.registration, nodeId: self.nodeId, member: self.member, fenced: own?.fenced ?? false })
+    brokerImage({ ...registration, nodeId: self.nodeId, member: self.member, fenced: own?.fenced ?? false })
   )
   return {
     brokers: brokers.toSorted((a, b) => a.nodeId - b.nodeId).map(broker => ({
@@ -157,11 +152,11 @@ export function clusterImage (
     controller: nodeOf(controller, state),
     self: self.nodeId,
     // Just after a start, the record that has raised the level may not be known to be committed.
-    featureLevel: Math.max(state.featureLevel, self.registration.features.min),
+    featureLevel: Math.max(state.featureLevel, registration.features.min),
     othersRetention: othersRetention(state, self.member),
     placement: placementImage(state, self.replica.configuration.voters),
     ...self.lag?.isBehind === true && { isBehind: true },
-    ...Object.keys(state.brokerConfigs).length === 0 ? {} : { brokerConfigs: state.brokerConfigs },
+    ...Object.keys(brokerConfigs).length === 0 ? {} : { brokerConfigs },
     ...state.silences.length === 0 ? {} : { silences: state.silences },
     ...state.prefixQuotas && { prefixQuotas: state.prefixQuotas },
     ...state.security.quotas.size > 0 && { hasQuotas: true },

@@ -44,7 +44,7 @@ import { targetOf, type Assignment, type MetadataState, type TopicState } from '
 import type { Placer } from './options.ts'
 import type { PartitionConfigured } from '../partition/messages.ts'
 import { withOthersRetention } from '../../config/agreed-retention.ts'
-import { withInherited } from '../../config/cluster-defaults.ts'
+import { type WithDefaults, withInherited } from '../../config/cluster-defaults.ts'
 
 const placementRetryMs = 1000
 const removalRetryMs = 10_000
@@ -75,6 +75,8 @@ export interface LocalReplicasOptions {
   readonly peers: readonly ActorId[]
   /** The committed metadata. */
   readonly state: MetadataState
+  /** The cluster's defaults, if they differ from those in `state`. */
+  readonly defaults?: WithDefaults
   readonly leaders?: LeadersTable
   /** Calls `done(true)` once this broker has caught up with the committed metadata, or `done(false)` if unsure. */
   readonly readMetadata: (done: (known: boolean, out: Outbox) => void) => void
@@ -386,8 +388,8 @@ export class LocalReplicas {
   }
 
   #configOf ({ config }: TopicState): TopicState['config'] {
-    const { state, self } = this.#options
-    return withOthersRetention(withInherited(config, state), othersRetention(state, self))
+    const { state, defaults = state, self } = this.#options
+    return withOthersRetention(withInherited(config, defaults), othersRetention(state, self))
   }
 
   #tellConfig (topic: TopicState, actor: ActorId, out: Outbox): void {

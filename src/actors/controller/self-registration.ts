@@ -3,6 +3,7 @@
  * registration is missing or outdated.
  */
 import type { Respond } from './replies.ts'
+import type { KeptRetention } from './kept-retention.ts'
 import type { BrokerBeat } from './peer-messages.ts'
 import type { MetadataState } from './metadata/state.ts'
 import type { ControllerOptions } from './options.ts'
@@ -12,13 +13,15 @@ export class SelfRegistration {
   readonly #options: ControllerOptions
   /** The committed metadata. */
   readonly #state: MetadataState
+  readonly #retention: KeptRetention
   #lastWarning: string | null = null
   #hasComparedClock = false
   leaving = false
 
-  constructor (options: ControllerOptions, state: MetadataState) {
+  constructor (options: ControllerOptions, state: MetadataState, retention: KeptRetention) {
     this.#options = options
     this.#state = state
+    this.#retention = retention
   }
 
   /** Whether the cluster's registration for this node names the current data folder, and not an earlier one. */
@@ -50,7 +53,10 @@ export class SelfRegistration {
    * lost. The request is idempotent.
    */
   register (request: (registration: RegisterBroker, respond: Respond) => void): void {
-    const { nodeId, member, registration, info } = this.#options
+    const { nodeId, member, replica, info } = this.#options
+    const { registration, isBorrowed } = this.#retention
+    // Its request to join has registered such a broker already.
+    if (isBorrowed && !replica.established) return
     const isRegistered = (): boolean => isCurrent(this.#state.brokers.get(nodeId), member, registration)
     if (isRegistered()) return
     request({ kind: 'register-broker', nodeId, member, body: registration }, reply => {

@@ -11,6 +11,7 @@ import { sha256Of } from '../../storage/objects/objects.ts'
 import { bytesOf } from '../../backup/manifest-objects.ts'
 import type { Founder } from '../../base/address.ts'
 import type { MemberId, TopicId } from '../../base/ids.ts'
+import { longestRegistered } from '../../config/agreed-retention.ts'
 import { allBrokers, isThrottledReplicas } from '../../config/replication-rates.ts'
 import { internalConfig, internalReplicas, isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import { placeMissing } from '../../protocol/domain/placement/planner.ts'
@@ -39,7 +40,7 @@ export function addJobQueue (state: MetadataState, founders: readonly Founder[],
   })
 }
 
-/** Replaces the brokers and all that names them. Topics, slots, users, ACLs, quotas and silences stay. */
+/** Replaces the brokers and all that names them. Topics, slots, users, ACLs, quotas, silences and retention stay. */
 export function restoredMetadata (
   saved: MetadataTables,
   founders: readonly Founder[],
@@ -49,6 +50,7 @@ export function restoredMetadata (
   // The founders register themselves once they run, as in any new cluster.
   const { brokers, members, names } = new MetadataState(founders).tables()
   const defaults = saved.brokerConfigs?.[allBrokers]
+  const restoredRetention = longestRegistered(saved.brokers)
   const topics = saved.topics.filter(({ id }) => !manifest.deletedIds?.includes(id))
   const assignments = placed(topics, founders)
   // Nobody has chosen the lower number, so such a topic grows again with the cluster.
@@ -62,6 +64,7 @@ export function restoredMetadata (
     ...saved.movePlan && { movePlan: undefined },
     ...saved.storeNotes && { storeNotes: undefined },
     brokerConfigs: defaults === undefined ? {} : { [allBrokers]: defaults },
+    ...Object.keys(restoredRetention).length > 0 && { restoredRetention },
     producerIdEnd: saved.producerIdEnd + skippedIds(founders),
     // The saved metadata knows only the backup before this one.
     ...origin === 'cluster' && { lastBackup: { id, createdMs, bytes: bytesOf(manifest) } },

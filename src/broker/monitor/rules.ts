@@ -340,9 +340,9 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       severity: 'warning',
       resource: 'broker',
       reporter: 'controller',
-      condition: "A topic is tiered, and a broker's default retention is not that of most brokers",
+      condition: "A broker's default retention is not that of most brokers",
       remedy: 'Start all brokers with the same log.retention_ms and log.retention_bytes. Until then, the longest ' +
-        'applies to tiered topics that have no limit of their own.',
+        'applies to topics that have no limit of their own.',
       forMs,
       promql: 'max by (job, broker) (ringmq_broker_retention_differs) > 0',
       check: above('hasOddRetention.broker', 0),

@@ -1,6 +1,7 @@
 /** Lets the group coordinators read their thread's copies of the metadata and the ACLs. */
 import type { TopicCatalog } from '../../actors/coordinator/groups/assigned/topic-index.ts'
 import { groupConfigDefaults } from '../../actors/coordinator/groups/group-config.ts'
+import { longestOffsetsMs } from '../../config/agreed-retention.ts'
 import { Operation, ResourceType } from '../../protocol/domain/acl.ts'
 import { isInternal } from '../../protocol/domain/internal-topics.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
@@ -17,13 +18,11 @@ export function topicCatalog (current: () => Gateway | undefined): TopicCatalog 
       const image = current()?.metadata.byId(topicId)?.partitions[partition]
       return `${image?.leader}/${image?.thread}`
     },
-    // A lower retention takes effect once the last broker has restarted with it, or has been removed. An old
-    // registration has none, so its broker counts with the default.
+    // A lower retention takes effect once the last broker has restarted with it, or has been removed.
     offsetsRetentionMs: () => {
       const metadata = current()?.metadata
       if (metadata?.ready !== true) return Infinity
-      const { brokers } = metadata.cluster
-      return Math.max(...brokers.map(broker => broker.offsetsRetentionMs ?? groupConfigDefaults.offsetsRetentionMs))
+      return longestOffsetsMs(metadata.cluster.brokers) ?? groupConfigDefaults.offsetsRetentionMs
     },
     aclVersion: () => current()?.security?.tables.version ?? 0,
     canDecide: caller => current()!.rights?.restricts(caller) !== true || current()!.security!.isCurrent,

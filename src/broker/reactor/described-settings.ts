@@ -113,8 +113,8 @@ export function describedSettings (init: ReactorInit): ReadonlyMap<string, Descr
     {
       name: 'offsets.retention.minutes',
       type: 'int',
-      value: minutes(config.offsetsRetentionMs),
-      fallback: minutes(defaults.offsetsRetentionMs),
+      value: config.offsetsRetentionMs === '' ? null : minutes(config.offsetsRetentionMs),
+      fallback: null,
       doc: 'How long a consumer group without members keeps its offsets.'
     },
     ...others.map(([name, type, setting, doc]) => ({ name, type, ...ofConfig(setting), doc })),

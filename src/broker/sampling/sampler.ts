@@ -1,6 +1,5 @@
 /** Takes the samples for history and alerts on thread 0, from the shared counters, the metadata and the actors. */
 import { withOddRetention } from '../../config/agreed-retention.ts'
-import { isTiered } from '../../config/tiering.ts'
 import { unfitCauses } from '../../protocol/domain/unfitness.ts'
 import { noNode, type TopicImage } from '../../actors/controller/messages.ts'
 import type { JobCaller, TubesListed } from '../../actors/partition/jobs/messages.ts'
@@ -313,9 +312,7 @@ function sampleCluster (sample: Sample, { metadata }: Gateway, { clock, down }: 
   sampleReplicas(sample, metadata)
   sampleRacks(sample, metadata)
   sample.measured('hasOddRetention.broker')
-  if (Iterator.from(metadata.topics()).some(({ config }) => isTiered(config))) {
-    for (const { name } of withOddRetention(cluster.brokers)) sample.set('hasOddRetention.broker', 1, name)
-  }
+  for (const { name } of withOddRetention(cluster.brokers)) sample.set('hasOddRetention.broker', 1, name)
   sample.set('backupAge', (clock.wallMs() - (cluster.lastBackup?.createdMs ?? -Infinity)) / 1000)
 }
 

@@ -1,20 +1,24 @@
-/** The sequences of events in which one broker's own settings could expire a tiered topic for all replicas. */
+/** The sequences of events in which one broker's own settings could shorten the retention of a topic. */
 import t from 'tap'
+import type { BrokerRegistration } from '../../../src/actors/controller/messages.ts'
 import { othersRetention } from '../../../src/actors/controller/metadata/others-retention.ts'
 import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
 import { partitionConfig } from '../../../src/actors/partition/partition-config.ts'
-import type { BrokerRetention } from '../../../src/config/agreed-retention.ts'
+import { type BrokerRetention, longestOffsetsMs } from '../../../src/config/agreed-retention.ts'
+import { withInherited } from '../../../src/config/cluster-defaults.ts'
 import { brokerConfig } from '../../../src/config/config.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
-import { Cluster } from './cluster-kit.ts'
+import { BrokerNode, Cluster } from './cluster-kit.ts'
 import { registration } from './records.ts'
 
+const dayMs = 86_400_000
 const short = { retentionMs: 1000, retentionBytes: 100 }
 const long = { retentionMs: 9000, retentionBytes: 900 }
 const unlimited = { retentionMs: -1, retentionBytes: -1 }
 const tiered = { 'remote.storage.enable': 'true' }
 const ownConfig = brokerConfig({ logRetentionMs: short.retentionMs, logRetentionBytes: short.retentionBytes })
 const beyondSessionMs = 10_000
+const bothLimits = ['retentionMs', 'retentionBytes'] as const
 
 const broker = (retention: Partial<BrokerRetention> | undefined) => ({
   retention: retention && { ...short, isSuspended: false, ...retention }
@@ -37,10 +41,13 @@ function open (third: ReturnType<typeof broker>, config: object = tiered, second
     cluster,
     ask,
     settings,
-    restart: (id: number, change: ReturnType<typeof broker>) => {
+    /** Without a change, the broker starts without its settings, and the short limits are the built-in ones. */
+    restart: (id: number, change?: Partial<BrokerRegistration>) => {
+      const leads = cluster.leader === cluster.node(id)
       cluster.stop(id)
-      cluster.node(id).change = change
+      Object.assign(cluster.node(id), { change: change ?? broker(short), lacksRetention: change ? [] : bothLimits })
       cluster.restart(id)
+      if (leads) cluster.elect(id)
       cluster.advance(beyondSessionMs)
     }
   }
@@ -49,7 +56,6 @@ function open (third: ReturnType<typeof broker>, config: object = tiered, second
 t.test('one broker has shorter defaults than another, which has no replica', async t => {
   const { cluster, settings } = open(broker(long))
   t.has(settings(), long)
-  t.same(settings().archive!.local, short, 'archived files still leave its disk by its own limits')
   t.has(cluster.node(1).image!.othersRetention, long, 'a replica that moves to another thread finds them too')
 })
 
@@ -64,7 +70,8 @@ t.test('the topic has its own limit of time, but none of size', async t => {
 })
 
 t.test('the topic is not tiered', async t => {
-  t.has(open(broker(long), {}).settings(), short)
+  t.has(open(broker(long), {}).settings(), long)
+  t.has(open(broker(undefined), {}).settings(), short, 'it does not wait for settings that are unknown')
 })
 
 t.test('the broker with the longest defaults is down, and is then removed for good', async t => {
@@ -84,6 +91,44 @@ t.test('the defaults are lowered on one broker after another, and then raised on
   t.has(settings(), short)
   restart(2, broker(unlimited))
   t.has(settings(), unlimited)
+})
+
+t.test('all brokers restart without their settings, and are then given shorter ones', async t => {
+  const { cluster, restart, settings } = open(broker(short), {})
+  const offsets = () => longestOffsetsMs(cluster.node(1).image!.brokers)
+  t.equal(offsets(), undefined)
+  restart(3, { ...broker(long), offsetsRetentionMs: 30 * dayMs })
+  for (const id of [3, 2, 1]) restart(id)
+  t.has([settings(), offsets()], [long, 30 * dayMs])
+  t.has(withInherited({}, cluster.node(1).image!), { 'retention.ms': '9000' }, 'clients are told')
+  const shorter = { ...broker(short), offsetsRetentionMs: dayMs }
+  for (const id of [1, 2]) restart(id, shorter)
+  t.has([settings(), offsets()], [long, 30 * dayMs])
+  restart(3, shorter)
+  t.has([settings(), offsets()], [short, dayMs])
+})
+
+t.test('the only broker with a setting is removed', async t => {
+  const { cluster, ask, restart, settings } = open(broker(long), {})
+  for (const id of [1, 2]) restart(id)
+  cluster.stop(3)
+  cluster.advance(beyondSessionMs)
+  t.has(ask({ kind: 'remove-broker', nodeId: 3 }), { errorCode: ErrorCode.NONE })
+  t.has(settings(), long)
+})
+
+t.test('one broker has a short retention of offsets, and the others have none', async t => {
+  t.equal(longestOffsetsMs([{ offsetsRetentionMs: 60_000 }, {}]), 7 * dayMs)
+})
+
+t.test('a broker without settings joins: it takes those of the cluster, also if they are shorter', async t => {
+  const { cluster, ask, settings } = open(broker(short), {})
+  const { nodeId, member } = ask({ kind: 'join', body: registration(4) })!
+  const node = Object.assign(new BrokerNode(cluster, 4, nodeId, member, broker(long)), { lacksRetention: bothLimits })
+  node.start()
+  cluster.nodes.push(node)
+  cluster.advance(beyondSessionMs)
+  t.has([settings(), cluster.node(1).image!.brokers[3]!.retention], [short, short])
 })
 
 t.test('a broker has joined, but has not registered its defaults yet', async t => {

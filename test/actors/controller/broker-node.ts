@@ -77,6 +77,7 @@ export class BrokerNode {
   /** The size of the broker's partitions. */
   usedBytes = 0
   change: Parameters<typeof registration>[1]
+  lacksRetention: NonNullable<ControllerOptions['lacksRetention']> = []
   /** Whether its data folder was created at this start. */
   isFresh = false
   /** Those that it knows of when it looks for the others, besides its peers: `discovery.endpoints`. */
@@ -142,6 +143,7 @@ export class BrokerNode {
       nodeId,
       member,
       registration: registration(this.id, this.change),
+      lacksRetention: this.lacksRetention,
       founders: cluster.founders,
       knownPeers: cluster.founders,
       isFresh: this.isFresh,

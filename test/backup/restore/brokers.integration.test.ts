@@ -160,7 +160,7 @@ t.test("a restore spreads each partition over the founders' racks", async t => {
   t.same(await readTo(client, 'last'), ['committing', 'last'])
 })
 
-t.test('old messages expire only once the broker starts without the restore settings', async t => {
+t.test('a restore keeps the default retention, and messages expire only after a start without it', async t => {
   const folder = await temporaryFolder(t)
   const original = await openBroker(t, { dataDir: join(folder, 'original'), threads: 1, logRetentionMs: -1 })
   const before = connect(t, original)
@@ -176,6 +176,7 @@ t.test('old messages expire only once the broker starts without the restore sett
   const options = { dataDir: join(folder, 'restored'), threads: 1 }
   const restored = await openBroker(t, { ...options, ...restore })
   const during = connect(t, restored)
+  await during.admin().alterTopic('orders', { 'retention.ms': '1ms' })
   await during.admin().createTopic({ name: 'sized', config: { ...config, 'retention.bytes': '0' } })
   await during.producer().send({ topic: 'sized', ...message })
   await until(async () => await hasExpired(during, 'sized'), 'retention has applied a size limit')
@@ -184,6 +185,7 @@ t.test('old messages expire only once the broker starts without the restore sett
 
   const after = connect(t, await openBroker(t, options))
   await t.resolves(until(async () => await hasExpired(after, 'orders')))
+  t.has((await after.admin().getTopicDefaults()).find(({ name }) => name === 'retention.ms'), { value: '-1' })
 })
 
 t.test('two founders serve while the third finds damage, and it catches up after its own restore', async t => {

@@ -43,9 +43,9 @@ export interface BrokerRegistration {
   readonly features: FeatureRange
   /** Any Kafka listeners besides `default`. */
   readonly listeners?: readonly AdvertisedListener[] | undefined
-  /** Its `offsets.retention_minutes`, unless that is the default. */
+  /** Its `offsets.retention_minutes`, or the one that it keeps. Omitted if it has neither. */
   readonly offsetsRetentionMs?: number | undefined
-  /** A broker that others cannot join omits it. */
+  /** A request to join lacks it, and so do the registrations of single brokers up to 0.7.0. */
   readonly retention?: BrokerRetention | undefined
   /** A checksum of its `archive.store`, which may hold a secret. */
   readonly storeTag?: number | undefined

@@ -10,6 +10,7 @@ import { safeReplicas } from '../../../protocol/domain/placement/risks.ts'
 import { Loads } from '../../../protocol/domain/placement/loads.ts'
 import { assert } from '../../../base/assert.ts'
 import type { Founder } from '../../../base/address.ts'
+import type { Retaining } from '../../../config/agreed-retention.ts'
 import type { BrokerConfigs } from '../../../config/replication-rates.ts'
 import { generationOf, isTiered } from '../../../config/tiering.ts'
 import { generationFolder } from '../../../protocol/domain/archive.ts'
@@ -121,6 +122,8 @@ export interface MetadataTables {
   readonly lastBackup?: BackupNote
   /** Omitted until a backup has named its store. */
   readonly storeNotes?: readonly StoreNote[] | undefined
+  /** The retention of the backup, if the cluster was restored from one that has it. */
+  readonly restoredRetention?: Retaining | undefined
   /** Omitted unless moves are planned or throttled. */
   readonly movePlan?: PackedMovePlan | undefined
   /** Omitted if there are none. */
@@ -175,6 +178,7 @@ export class MetadataState {
   prefixQuotas: QuotaSet | undefined
   lastBackup: BackupNote | undefined
   storeNotes: readonly StoreNote[] | undefined
+  restoredRetention: Retaining | undefined
   /** The folders of deleted topics and ended generations, with the date of their first clearing once it is done. */
   endedArchives = new Map<string, number | null>()
   security = new SecurityTables()
@@ -216,6 +220,7 @@ export class MetadataState {
       ...this.prefixQuotas && { prefixQuotas: this.prefixQuotas },
       ...this.lastBackup && { lastBackup: this.lastBackup },
       ...this.storeNotes && { storeNotes: this.storeNotes },
+      ...this.restoredRetention && { restoredRetention: this.restoredRetention },
       ...(this.movePlan.hasMoves || this.movePlan.bytesPerSecond > 0) && { movePlan: this.movePlan.pack() },
       ...this.endedArchives.size > 0 && { endedArchives: [...this.endedArchives] },
       ...this.replicatesByDefault && { replicatesByDefault: true },
@@ -257,6 +262,7 @@ export class MetadataState {
     this.prefixQuotas = tables.prefixQuotas
     this.lastBackup = tables.lastBackup
     this.storeNotes = tables.storeNotes
+    this.restoredRetention = tables.restoredRetention
     this.endedArchives = new Map(tables.endedArchives)
     this.movePlan = new MovePlan(tables.movePlan)
     this.replicatesByDefault = tables.replicatesByDefault ?? false
@@ -288,6 +294,7 @@ export class MetadataState {
     copy.prefixQuotas = this.prefixQuotas
     copy.lastBackup = this.lastBackup
     copy.storeNotes = this.storeNotes
+    copy.restoredRetention = this.restoredRetention
     copy.security = new SecurityTables(this.security)
     return copy
   }

@@ -92,6 +92,8 @@ export function groupConfig (config: BrokerConfig): Partial<GroupConfig> {
     sessionTimeoutMinMs: config.groupSessionMsMin,
     sessionTimeoutMaxMs: config.groupSessionMsMax,
     transactionTimeoutMsMax: config.transactionTimeoutMsMax,
-    offsetsRetentionMs: suspendsExpiry(config) ? Infinity : config.offsetsRetentionMs
+    offsetsRetentionMs: suspendsExpiry(config)
+      ? Infinity
+      : config.offsetsRetentionMs || groupConfigDefaults.offsetsRetentionMs
   }
 }
