@@ -50,7 +50,10 @@ t.test('tiered storage', async t => {
   const isReadable = '$ ringmq consume orders\nlamp'
   await followGuide(t, 'docs/operations/tiered-storage.md', {
     ...ownBrokers,
-    replace: { 'ringmq topic describe': 'sleep 3; ringmq topic describe' },
+    replace: {
+      'ringmq topic describe': 'sleep 3; ringmq topic describe',
+      '--archive-store history': '--archive-store history --archive-grace 0'
+    },
     repeat: /topic describe|find /,
     given: { 'An object is missing': '$ rm history/*/*/0/*.log' },
     outcomes: {
