@@ -43,7 +43,7 @@ type RepairMessage =
   DamageSeen
 
 const retry = { firstMs: 100, msMax: 10_000 }
-/** An attempt may copy much before it fails, so the next one waits at least this many times as long as it took. */
+/** An attempt may copy much before it fails, so the next one waits at least this many times as long as it worked. */
 const pauseFactor = 4
 const replyMs = 5000
 /** Waiting for other work on the log is normal, and is reported only after this long. */
@@ -65,6 +65,8 @@ export class ReplicaRepair {
   #isTicking = false
   #task: ActorTask | undefined
   #begunMs = 0
+  /** When the task began, or last waited in vain for a reply. */
+  #workingSinceMs = 0
   #failures = 0
   #hasRepaired = false
   /** Whether known damage waits for a timer. New damage does not. */
@@ -154,7 +156,9 @@ export class ReplicaRepair {
       case 'repair-wanted':
         break
       default:
-        return this.#task?.receive(any, out, now) === true || this.damagedMembers.receive(any, out)
+        if (this.#task?.receive(any, out, now) !== true) return this.damagedMembers.receive(any, out)
+        if (any.kind === 'undeliverable') this.#workingSinceMs = now
+        return true
     }
     this.#maybeBegin(out, now)
     return true
@@ -220,7 +224,7 @@ export class ReplicaRepair {
     if (damage.count === 0 && damage.isSaved) this.#failures = 0
     else if (!this.#isPaused) {
       this.#isPaused = true
-      const pauseMs = Math.max(backOffMs(retry, ++this.#failures), pauseFactor * (now - this.#begunMs))
+      const pauseMs = Math.max(backOffMs(retry, ++this.#failures), pauseFactor * (now - this.#workingSinceMs))
       out.timer<RepairMessage>(pauseMs, { kind: 'repair-due' })
     }
   }
@@ -234,7 +238,7 @@ export class ReplicaRepair {
     const hasWork = damage.suspects.length > 0 || this.#due.length > 0 || (!this.#isPaused && !damage.isSaved) ||
       this.#consent.needsCheck
     if (this.#task !== undefined || !hasWork) return
-    this.#begunMs = now
+    this.#begunMs = this.#workingSinceMs = now
     this.#task = new ActorTask(out, async task => await this.#work(task))
   }
 

@@ -123,6 +123,8 @@ t.test('the only intact copy is away, and returns', async t => {
   await cluster.fill(1).catch(() => {})
   t.equal(damaged.log.logEndOffset, leader.log.logEndOffset, 'writes go on')
   away.start()
+  // A wait for the absent replica is no work, so it does not lengthen the pause before the next attempt.
+  await cluster.until(() => damaged.log.damage.count === 0, 'the repair', 25_000)
   await repaired(t, cluster, leader, damaged)
   t.notOk(namesOf(damaged).includes('damage'))
 })
