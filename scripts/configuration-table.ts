@@ -20,7 +20,7 @@ import { type Setting, withoutEffect } from '../src/config/setting.ts'
 import { settingGroups } from '../src/config/setting-groups.ts'
 import { allowedValues } from '../src/config/setting-value.ts'
 import { type TopicSetting, topicSettings } from '../src/config/topic-config.ts'
-import { groupSettingDefault, groupSettingDefinitions } from '../src/protocol/domain/group-settings.ts'
+import { groupSettingDefault, groupSettingDefinitions, ownDefaultsMark } from '../src/protocol/domain/group-settings.ts'
 import { entityTypes, type QuotaName, quotaProblem } from '../src/security/quota.ts'
 import { blocks, bullets, code, sentence, type Tables, withTables } from './marked-tables.ts'
 import { anchorOf } from './site/contents.ts'
@@ -70,9 +70,12 @@ function topicSection (setting: TopicSetting): string {
 
 const groupSections = (): string[] =>
   Array.from(groupSettingDefinitions, ([name, { fallback, doc, expected }]) => {
-    const ordered = groupSettingDefault({ 'ringmq.share.order': 'key' }, name)
+    const ordered = groupSettingDefault({ ...ownDefaultsMark, 'ringmq.share.order': 'key' }, name)
+    const ofKafka = groupSettingDefault({}, name)
+    const unless = groupSettingDefault({ 'ringmq.share.order': 'key' }, name) === ofKafka ? '' : ', unless it is ordered'
     return section(headingOf(name), doc, {
       Default: code(fallback) + (ordered === fallback ? '' : `, or \`${ordered}\` if the group is ordered by key`),
+      'In a group that was imported, or is older than 0.8.0': ofKafka === fallback ? undefined : code(ofKafka) + unless,
       Allowed: expected
     })
   })

@@ -147,7 +147,7 @@ export const monitorSettings = {
     'alerts.key_blocked',
     '5m',
     duration(1),
-    'How long a message may keep failing, or hold up others, in a share group that is ordered by key'
+    'How long a message may keep failing, or hold up others, in a share group'
   ),
   alertsJobWaitMs: setting('alerts.job_wait', '5m', duration(1), 'How long a ready job may wait for a worker'),
   alertsDeadLettersMs: setting(

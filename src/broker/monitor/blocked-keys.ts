@@ -1,5 +1,6 @@
 /**
- * Decides whether a key blocks a share group that is ordered by key. A key's *head* is its first unfinished record.
+ * Decides whether a key blocks a share group. A key's *head* is its first unfinished record. In a group without an
+ * order, every record is a head.
  *
  * A leader reports a full window as soon as a busy key has failed once, so the watchdog also needs the heads to stay
  * the same. It times them itself, because a new leader knows nothing of earlier failures, and a handler that hangs
@@ -35,6 +36,7 @@ export interface KeyReading {
   readonly partition: number
   /** The group's first unfinished offset. */
   readonly start: number
+  readonly isOrdered?: boolean | undefined
   /** Whether the group has no members. Its leaders are then not asked. */
   readonly isEmpty?: boolean
   /** Undefined if the leader did not respond, or has not loaded the group's state. */
@@ -47,8 +49,11 @@ export interface BlockedKeyStats {
   readonly partition: number
   readonly offset: number
   readonly ageMs: number
-  /** What waits: its key, keys with no free member or none at all, or all keys behind a stuck or a moving head. */
-  readonly effect: 'key' | 'members' | 'empty' | 'window' | 'backlog'
+  /**
+   * What waits: only the message, its key, keys with no free member or none at all, or all keys behind a stuck or a
+   * moving head.
+   */
+  readonly effect: 'message' | 'key' | 'members' | 'empty' | 'window' | 'backlog'
 }
 
 interface Watched {
@@ -95,7 +100,7 @@ export class KeyWatchdog {
     return worst
   }
 
-  #judge ({ topic, partition, start, window }: KeyReading, before: Watched | undefined, nowMs: number) {
+  #judge ({ topic, partition, start, window, isOrdered }: KeyReading, before: Watched | undefined, nowMs: number) {
     // An election must neither resolve the alert nor restart its time.
     if (window === undefined) return start > (before?.blockage?.offset ?? Infinity) ? undefined : before
     const { isStarved = false, availableOffset = -1 } = window
@@ -106,13 +111,14 @@ export class KeyWatchdog {
     const starvedSinceMs = isStarved ? Math.min(nowMs, before?.starvedSinceMs ?? nowMs) : Infinity
     const lacksMembers = availableOffset >= 0 && availableOffset === before?.availableOffset
     const cause = this.#causeOf(window, heads, nowMs - starvedSinceMs, lacksMembers)
+    const isAlone = cause?.effect === 'key' && isOrdered === false
     return {
       sinceMs: new Map(heads.map(({ offset, ageMs }) => [offset, nowMs - ageMs])),
       starvedSinceMs,
       availableOffset,
       start,
       stuckOffset: Math.min(...heads.filter(head => this.#isStuck(head)).map(({ offset }) => offset)),
-      blockage: cause && { topic, partition, offset: cause.offset, ageMs: cause.ageMs, effect: cause.effect }
+      blockage: cause && { topic, partition, offset: cause.offset, ageMs: cause.ageMs, effect: isAlone ? 'message' : cause.effect }
     }
   }
 
@@ -155,16 +161,17 @@ const recordsOf = (keys: readonly Head[]): number => keys.reduce((sum, key) => s
 const hasFailed = ({ deliveryCount, memberId }: Head): boolean => deliveryCount > (memberId === null ? 0 : 1)
 
 /** A head that does not move is worse than a backlog, which ends by itself. */
-const ranks = { backlog: 0, key: 1, members: 2, empty: 2, window: 3 }
+const ranks = { backlog: 0, message: 1, key: 1, members: 2, empty: 2, window: 3 }
 
 const isWorse = (one: BlockedKeyStats, other: BlockedKeyStats | undefined): boolean =>
   other === undefined || (ranks[one.effect] - ranks[other.effect] || one.ageMs - other.ageMs) > 0
 
 const effects = {
+  message: 'because its deliveries fail',
   key: 'which blocks its key',
   members: 'and no handler is free for the other keys',
   empty: 'and all its members have gone',
-  window: 'which blocks its key, and holds up the others while the window is full'
+  window: 'which holds up the others while the window is full'
 }
 
 /** Names the position of the message, but never its key, which may be personal data. */

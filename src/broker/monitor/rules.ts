@@ -511,7 +511,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       severity: 'warning',
       resource: 'group',
       reporter: 'leader',
-      condition: `A key of an ordered share group has failed or hung for ${span(config.alertsKeyBlockedMs / 1000)}, ` +
+      condition: `A message of a share group has failed or held up its key for ${span(config.alertsKeyBlockedMs / 1000)}, ` +
         'or a full window holds up all other keys',
       remedy: '"ringmq group keys" shows the key. Fix its handler, or skip the message with "ringmq group skip".',
       forMs: 0,

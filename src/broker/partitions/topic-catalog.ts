@@ -24,6 +24,7 @@ export function topicCatalog (current: () => Gateway | undefined): TopicCatalog 
       if (metadata?.ready !== true) return Infinity
       return longestOffsetsMs(metadata.cluster.brokers) ?? groupConfigDefaults.offsetsRetentionMs
     },
+    featureLevel: () => current()?.metadata.cluster.featureLevel ?? 0,
     aclVersion: () => current()?.security?.tables.version ?? 0,
     canDecide: caller => current()!.rights?.restricts(caller) !== true || current()!.security!.isCurrent,
     mayDescribe: (caller, topic) =>

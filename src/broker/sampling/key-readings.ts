@@ -1,4 +1,4 @@
-/** Asks partition leaders for the blocked keys of the ordered share groups that this broker coordinates. */
+/** Asks partition leaders for the blocked keys of the share groups that this broker coordinates. */
 import { remoteKeysMax } from '../../actors/partition/share/messages.ts'
 import { forEach } from '../../base/overlap.ts'
 import type { KeyReading } from '../monitor/blocked-keys.ts'
@@ -21,12 +21,13 @@ export async function readKeys (
   groups: readonly GroupLag[],
   hasTime: () => boolean
 ): Promise<KeyReading[]> {
-  const places = groups.filter(({ isOrdered }) => isOrdered === true)
-    .flatMap(({ groupId, members, topics }) =>
+  const places = groups.filter(({ isOrdered }) => isOrdered !== undefined)
+    .flatMap(({ groupId, isOrdered, members, topics }) =>
       topics.flatMap(({ topic, partitions }) =>
         partitions.filter(({ lag }) => lag !== 0)
           .map(({ index, committed, lag = 0 }) => ({
             groupId,
+            isOrdered,
             isEmpty: members === 0,
             topic,
             partition: index,

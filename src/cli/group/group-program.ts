@@ -55,8 +55,8 @@ export function addGroupCommands (program: Command): void {
     .option('--no-dead-letter', 'do not store it as a dead letter')
     .addHelpText(
       'after',
-      "\nThe message first becomes a dead letter, if the group has those. The key's next message then starts, even " +
-        'if a handler is still running.'
+      "\nThe message first becomes a dead letter. The key's next message then starts, even if a handler is still " +
+        'running.'
     )
   add('settings [group]', 'show the settings of a group', ['settings mailers'], commands => commands.showSettings)
   add('alter [group]', 'change settings of a group, even before it exists', [

@@ -319,7 +319,7 @@ export class Admin {
 
   /**
    * Returns when a group's offsets will expire, for each topic that no member reads, the earliest first. The list is
-   * empty for a share group, during a rebalance, and with Apache Kafka.
+   * empty without `offsets.retention_minutes`, for a share group, during a rebalance, and with Apache Kafka.
    *
    * @example const [first] = await admin.listOffsetExpiries('mails')
    */
@@ -408,8 +408,7 @@ export class Admin {
 
   /**
    * Finishes the first unfinished message of a key in a share group, so that the key's next message starts, even if a
-   * handler is still running. If the group has dead letters, the message first becomes one. A failed call can be
-   * repeated.
+   * handler is still running. The message first becomes a dead letter. A failed call can be repeated.
    *
    * @throws RingMQError  INVALID_RECORD_STATE if the message is finished or not its key's first, which changes nothing
    * @example await admin.skipMessage('mails', { topic: 'orders', partition: 0, offset: 17 })

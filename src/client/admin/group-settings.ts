@@ -10,6 +10,7 @@ export interface GroupSetting {
   readonly name: string
   readonly value: string
   readonly isDefault: boolean
+  readonly defaultValue: string
 }
 
 /** The resource type of a group in config requests, and the source of a value that was set on a group. */
@@ -20,10 +21,15 @@ const [set, remove] = [0, 1]
 export async function groupSettings (cluster: Cluster, group: string): Promise<GroupSetting[]> {
   const { configs } = await request(cluster, group, 'DescribeConfigs', async connection => {
     const resources = [{ resourceType: groupResource, resourceName: group }]
-    return (await connection.request(describeConfigs, 4, { resources })).results[0]!
+    return (await connection.request(describeConfigs, 4, { resources, includeSynonyms: true })).results[0]!
   })
   return configs
-    .map(({ name, value, configSource }) => ({ name, value: value ?? '', isDefault: configSource !== groupSource }))
+    .map(({ name, value, configSource, synonyms }) => ({
+      name,
+      value: value ?? '',
+      isDefault: configSource !== groupSource,
+      defaultValue: synonyms.at(-1)?.value ?? ''
+    }))
     .sort((a, b) => a.name < b.name ? -1 : 1)
 }
 

@@ -36,7 +36,7 @@ export interface MessagePosition {
 
 /** The options of `admin.skipMessage`. */
 export interface SkipMessageOptions {
-  /** Whether the message becomes a dead letter if the group has those; true by default. */
+  /** Whether the message becomes a dead letter; true by default. */
   readonly deadLetter?: boolean | undefined
 }
 

@@ -30,7 +30,7 @@ export const skipShareRecord = defineApi({
     /** Whether an earlier holder vanished, which may have written a dead letter. */
     hasLapsed: bool().or(false),
     lastError: string().nullable(),
-    /** The topic among whose dead letters the record belongs, or null if the group has none. */
+    /** The topic among whose dead letters the record belongs. A broker of 0.7.0 may know none. */
     originalTopic: string().nullable(),
     /** How many waits `retry` has ended. */
     retried: int32().tagged(0)

@@ -1,6 +1,6 @@
 /**
- * The settings of one group: their names, defaults and valid values. Names and defaults are those of Kafka 4.3. The
- * ranges are wider, because there are no broker settings to widen them with.
+ * The settings of one group: their names, defaults and valid values. Names and defaults are those of Kafka 4.3, except
+ * where Kafka's lose messages. The ranges are wider, because there are no broker settings to widen them with.
  */
 import { unknownGroupSetting } from './refusal-texts.ts'
 
@@ -86,8 +86,8 @@ const definitions = {
     'Where the group starts in a partition that it has not read.'
   ),
   'share.isolation.level': either(
-    'read_uncommitted',
     'read_committed',
+    'read_uncommitted',
     'Whether the group gets the records of open and aborted transactions. Change this only while the group is empty.'
   ),
   'share.record.lock.duration.ms': integer(
@@ -104,7 +104,7 @@ const definitions = {
     'How many records of a partition may be locked at once.'
   ),
   'share.delivery.count.limit': integer(
-    5,
+    0,
     0,
     32_767,
     'How many times a record is delivered before the group skips it. 0 means no limit.'
@@ -115,7 +115,7 @@ const definitions = {
     'With `key`, a record waits for earlier records with its key. Change this only while the group is empty.'
   ),
   'ringmq.share.backoff.ms': integer(
-    0,
+    1000,
     0,
     30_000,
     'How long a failed record waits. The wait doubles with each failure, up to 30 s.'
@@ -134,6 +134,19 @@ const orderedDefaults: { readonly [Name in GroupSettingName]?: string } = {
   'ringmq.share.inherit.locks': 'true'
 }
 
+/**
+ * A share group gets this hidden setting when it is created, from feature level 19 on. A group without it is older, or
+ * was imported, and has Kafka's defaults.
+ */
+export const ownDefaultsMark: GroupSettingValues = { 'ringmq.own.defaults': 'true' }
+export const hasOwnDefaults = (values: GroupSettingValues): boolean => 'ringmq.own.defaults' in values
+
+const kafkaDefaults: typeof orderedDefaults = {
+  'share.isolation.level': 'read_uncommitted',
+  'share.delivery.count.limit': '5',
+  'ringmq.share.backoff.ms': '0'
+}
+
 export type GroupSettingName = keyof typeof definitions
 export const groupSettingDefinitions = new Map(Object.entries(definitions)) as ReadonlyMap<
   GroupSettingName,
@@ -142,7 +155,8 @@ export const groupSettingDefinitions = new Map(Object.entries(definitions)) as R
 
 /** Returns the value that a setting has while it is not set. */
 export function groupSettingDefault (values: GroupSettingValues, name: GroupSettingName): string {
-  return (values['ringmq.share.order'] === 'key' ? orderedDefaults[name] : undefined) ?? definitions[name].fallback
+  return (values['ringmq.share.order'] === 'key' ? orderedDefaults[name] : undefined) ??
+    (hasOwnDefaults(values) ? undefined : kafkaDefaults[name]) ?? definitions[name].fallback
 }
 
 const valueOf = (values: GroupSettingValues, name: GroupSettingName): string =>

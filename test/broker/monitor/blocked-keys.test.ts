@@ -32,7 +32,7 @@ function alertsOf (readingAt: (minute: number) => Partial<KeyReading> | undefine
 const ownKey = '5 Group g has not finished offset 7 of t/2 for 5 min, which blocks its key'
 const allKeys = (minute: number, age: string): string =>
   `${minute} Group g has not finished offset 7 of t/2 for ${age}, ` +
-  'which blocks its key, and holds up the others while the window is full'
+  'which holds up the others while the window is full'
 
 t.test('a healthy group raises no alert', async t => {
   t.same(alertsOf(offset => holding(full, { offset, waitingCount: 9999 })), [], 'a backlog of one key')
@@ -44,6 +44,12 @@ t.test('a healthy group raises no alert', async t => {
     [],
     'busy members'
   )
+})
+
+t.test('a failing message of a group without an order raises the alert too', async t => {
+  t.same(alertsOf(() => ({ isOrdered: false, ...holding(free, failed) })), [
+    '5 Group g has not finished offset 7 of t/2 for 5 min, because its deliveries fail'
+  ])
 })
 
 t.test('a blocked key raises the alert until it moves', async t => {

@@ -233,7 +233,7 @@ test('crashes count only against a message that was processed alone', async (t, 
   }
   await stage.send(['d1'])
   let [running, runningMax] = [0, 0]
-  stage.start({ orderBy: 'none', isolation: 'read-uncommitted', retries: 0, concurrency: 9 }, async () => {
+  stage.start({ orderBy: 'none', retries: 0, concurrency: 9 }, async () => {
     runningMax = Math.max(runningMax, ++running)
     await sleep(50)
     running--

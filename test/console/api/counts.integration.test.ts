@@ -114,7 +114,7 @@ t.test('a share group fails until its message is skipped, and the preview of the
   await until(async () => !(await listed('accounts')).failures.hasDeadLetters)
 
   await ok('POST /groups/plain/reset', { to: 'earliest', topic: 'transfers', share: true })
-  t.has(await ok('POST /groups/plain/skip', { ...message, dryRun: true }), { deadLetterTopic: null })
+  t.has(await ok('POST /groups/plain/skip', { ...message, dryRun: true }), { deadLetterTopic: 'transfers.plain.dlq' })
 })
 
 t.test('a consumer that retries in place fails until its handler recovers', async t => {

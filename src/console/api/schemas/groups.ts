@@ -220,7 +220,7 @@ export const skipMessage = endpoint({
   method: 'POST',
   path: '/groups/:group/skip',
   summary: 'Skip the message that blocks a key in a share group',
-  description: 'The message first becomes a dead letter, if the group has those. If it is finished or not the first ' +
+  description: 'The message first becomes a dead letter. If it is finished or not the first ' +
     'of its key, nothing changes, and the status is 409.',
   right: 'Read on the group and the topic, and Write on the dead-letter topic',
   params: ofGroup,

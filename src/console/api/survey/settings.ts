@@ -2,7 +2,7 @@
 import { groupSettings } from '../../../client/admin/group-settings.ts'
 import type { Cluster, TopicInfo } from '../../../client/cluster/cluster.ts'
 import { checkTopic } from '../../../client/errors/broker-error.ts'
-import { groupSettingDefault, groupSettingDefinitions } from '../../../protocol/domain/group-settings.ts'
+import { groupSettingDefinitions } from '../../../protocol/domain/group-settings.ts'
 import { describeConfigs } from '../../../protocol/apis/describe-configs.ts'
 import { chunksOf } from '../paging.ts'
 import type { Setting } from '../schemas/common.ts'
@@ -56,12 +56,10 @@ export async function settingsOf (survey: Survey, topic: string): Promise<Settin
 }
 
 export async function settingsOfGroup (cluster: Cluster, group: string): Promise<Setting[]> {
-  const own = (await groupSettings(cluster, group)).filter(({ isDefault }) => !isDefault)
-  const values = Object.fromEntries(own.map(({ name, value }) => [name, value]))
-  return Array.from(groupSettingDefinitions, ([name, { doc }]) => {
-    const fallback = groupSettingDefault(values, name)
-    const source = name in values ? 'group' : 'default'
-    return { name, value: values[name] ?? fallback, source, default: fallback, description: doc }
+  const found = new Map((await groupSettings(cluster, group)).map(setting => [setting.name, setting]))
+  return Array.from(groupSettingDefinitions, ([name, { doc, fallback }]) => {
+    const { value = fallback, isDefault = true, defaultValue = fallback } = found.get(name) ?? {}
+    return { name, value, source: isDefault ? 'default' : 'group', default: defaultValue, description: doc }
   })
 }
 

@@ -18,6 +18,7 @@ import type {
   JoinGroup,
   NameTopics
 } from '../../../../src/actors/coordinator/groups/messages.ts'
+import { featureRange } from '../../../../src/protocol/domain/versions.ts'
 import type { AskLeader } from '../../../../src/replication/replica/link-messages.ts'
 import type { JoinTransaction, TransactionJoined } from '../../../../src/actors/coordinator/transactions/messages.ts'
 import type { Message, Outbox, RequestBody, Reply } from '../../../../src/runtime/actor.ts'
@@ -37,6 +38,7 @@ export const noCatalog: TopicCatalog = {
   nameOf: () => undefined,
   leaderOf: () => '',
   offsetsRetentionMs: () => 0,
+  featureLevel: () => featureRange.min,
   aclVersion: () => 0,
   canDecide: () => false,
   mayDescribe: () => false

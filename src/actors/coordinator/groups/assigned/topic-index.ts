@@ -21,6 +21,8 @@ export interface TopicCatalog {
   leaderOf(topicId: TopicId, partition: number): string
   /** Returns the longest retention of offsets among the cluster's brokers, or Infinity while that is unknown. */
   offsetsRetentionMs(): number
+  /** Returns the cluster's feature level, or 0 while that is unknown. */
+  featureLevel(): number
   /** Returns a number that changes whenever the ACLs do. */
   aclVersion(): number
   /** Whether the ACLs are current enough to decide about this caller. Right after startup, they may be stale. */

@@ -7,7 +7,9 @@ import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import {
   changedDeliveryRule,
   groupSettingProblem,
-  groupSettingsConflict
+  groupSettingsConflict,
+  hasOwnDefaults,
+  ownDefaultsMark
 } from '../../../../protocol/domain/group-settings.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import { Usage } from '../budget.ts'
@@ -100,10 +102,11 @@ export class GroupAdminRequests {
       return { kind: 'group-settings-listed', correlation, groupIds: [...settings.groupIds] }
     }
     const { groupId } = request
-    if (request.kind === 'describe-group-settings') {
-      return { kind: 'group-settings-described', correlation, values: settings.valuesOf(groupId) }
-    }
     const group = groups.get(groupId)
+    if (request.kind === 'describe-group-settings') {
+      const [coming] = group?.type === 'share' ? [] : settings.entriesAtCreation(groupId, this.#io.catalog.featureLevel())
+      return { kind: 'group-settings-described', correlation, values: coming?.values ?? settings.valuesOf(groupId) }
+    }
     const topics = group?.type === 'share' ? shares.progress(groupId, group.offsets) : []
     return { kind: 'share-offsets-described', correlation, topics }
   }
@@ -124,7 +127,7 @@ export class GroupAdminRequests {
   #planSettings ({ groupId, changes, replaces, validateOnly }: AlterGroupSettings): Change | Outcome {
     const { table: { settings }, budget } = this.#io
     const before = settings.valuesOf(groupId)
-    const values = replaces ? {} : { ...before }
+    const values = replaces ? { ...hasOwnDefaults(before) && ownDefaultsMark } : { ...before }
     for (const { name, value } of changes) {
       const problem = groupSettingProblem(name, value)
       if (problem !== undefined) return refusal(ErrorCode.INVALID_CONFIG, problem)
@@ -148,7 +151,7 @@ export class GroupAdminRequests {
   }
 
   #planReset ({ groupId, topics }: ResetShareOffsets, now: number): Change | Outcome {
-    const { table, budget, wallMs } = this.#io
+    const { table, catalog, budget, wallMs } = this.#io
     if (topics.length === 0) return done
     const group = table.groups.get(groupId)
     const added = new Usage()
@@ -167,10 +170,12 @@ export class GroupAdminRequests {
     if (shortage !== undefined) return refusal(ErrorCode.COORDINATOR_NOT_AVAILABLE, shortage)
     const fields = { id: groupId, at: wallMs(now) }
     // The type is logged even for an existing group, because the group's deletion may be in flight.
-    return {
-      entries: [{ kind: 'group-type', type: 'share', ...fields }, { kind: 'share-reset', topics, ...fields }],
-      added
-    }
+    const entries: GroupEntry[] = [
+      ...group === undefined ? table.settings.entriesAtCreation(groupId, catalog.featureLevel()) : [],
+      { kind: 'group-type', type: 'share', ...fields },
+      { kind: 'share-reset', topics, ...fields }
+    ]
+    return { entries, added }
   }
 
   #planDeletion ({ groupId, topicIds }: DeleteShareOffsets): Change | Outcome {

@@ -2,6 +2,7 @@
 import type { TopicId } from '../../../../base/ids.ts'
 import type { BusyKeys } from '../../../../replication/replica/busy-keys.ts'
 import type { Decisions } from '../../../../replication/replica/state-machine.ts'
+import type { TopicCatalog } from '../assigned/topic-index.ts'
 import type { Budget } from '../budget.ts'
 import type { GroupEntry } from '../group-entry.ts'
 import type { GroupTable } from '../group-table.ts'
@@ -24,6 +25,7 @@ export interface ShareIo {
   readonly decisions: Decisions<GroupEntry>
   readonly busy: Pick<BusyKeys<GroupEntry, never>, 'decide'>
   readonly budget: Budget
+  readonly catalog: TopicCatalog
   /** Counts the finished offsets from `from` on in a saved state, whose format only the leaders' code knows. */
   readonly countFinished: (whole: Uint8Array, changes: Uint8Array, from: number) => number
   readonly losses: RecentLosses

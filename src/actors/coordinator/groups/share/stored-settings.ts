@@ -2,15 +2,19 @@
  * The committed settings of the groups in one partition of `__consumer_offsets`. Settings outlive their group, because
  * deleting and recreating a group would otherwise turn its ordering off unnoticed.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { assert } from '../../../../base/assert.ts'
 import {
   defaultGroupSettings,
   type GroupSettings,
   groupSettingsOf,
-  type GroupSettingValues
+  type GroupSettingValues,
+  ownDefaultsMark
 } from '../../../../protocol/domain/group-settings.ts'
+import { newLevel } from '../../../../protocol/domain/versions.ts'
 import type { Usage } from '../budget.ts'
 import { objectBytes, textBytes } from '../member.ts'
+import type { SettingsChanged } from './entries.ts'
 
 export type SavedSettings = ReadonlyArray<readonly [groupId: string, values: GroupSettingValues]>
 
@@ -26,8 +30,9 @@ export class StoredSettings {
   get isEmpty (): boolean {
     return this.#groups.size === 0
   }
+  /** The groups for which a user has set anything. */
   get groupIds (): Iterable<string> {
-    return this.#groups.keys()
+    return this.#groups.keys().filter(groupId => !this.#hasOnlyMark(groupId))
   }
 
   /** Returns the settings that are in effect, including the defaults. */
@@ -37,6 +42,21 @@ export class StoredSettings {
 
   valuesOf (groupId: string): GroupSettingValues {
     return this.#groups.get(groupId)?.values ?? {}
+  }
+
+  /** Returns the entry that gives a new share group its defaults, once all brokers can apply them. */
+  entriesAtCreation (groupId: string, featureLevel: number): SettingsChanged[] {
+    const values = { ...this.valuesOf(groupId), ...ownDefaultsMark }
+    return featureLevel >= newLevel ? [{ kind: 'settings', id: groupId, values }] : []
+  }
+
+  /** Returns the entry that keeps a deleted group from leaving only that mark behind. */
+  entriesAtDeletion (groupId: string): SettingsChanged[] {
+    return this.#hasOnlyMark(groupId) ? [{ kind: 'settings', id: groupId, values: {} }] : []
+  }
+
+  #hasOnlyMark (groupId: string): boolean {
+    return isDeepStrictEqual(this.valuesOf(groupId), ownDefaultsMark)
   }
 
   /** Returns by how many bytes the coordinator's usage grows if the group gets these settings. */

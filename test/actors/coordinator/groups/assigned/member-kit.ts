@@ -37,6 +37,7 @@ export class MemberKit extends LogKit {
         nameOf: id => id.replace("'", ''),
         leaderOf: () => '',
         offsetsRetentionMs: () => 0,
+        featureLevel: () => 0,
         aclVersion: () => world.denied.length,
         canDecide: () => world.areAclsCurrent,
         mayDescribe: ({ principal }, topic) => !world.denied.includes(`${principal} ${topic}`)

@@ -55,14 +55,15 @@ export type Sent = Parameters<LogKit['send']>[0]
 
 export class Kit extends LogKit {
   /** The leader of each partition. A new list is a new revision of the metadata. */
-  readonly metadata: { leaders: readonly string[] }
+  readonly metadata: { leaders: readonly string[], featureLevel: number }
 
   constructor (config: Partial<GroupConfig> = {}, more: Partial<CoordinatorOptions> = {}) {
-    const metadata = { leaders: ['one', 'two'] }
+    const metadata = { leaders: ['one', 'two'], featureLevel: noCatalog.featureLevel() }
     const catalog: TopicCatalog = {
       ...noCatalog,
       revision: () => metadata.leaders,
       topics: () => topics,
+      featureLevel: () => metadata.featureLevel,
       leaderOf: (_id, partition) => metadata.leaders[partition]!
     }
     super(config, { catalog, ...more })

@@ -3,6 +3,7 @@ import t from 'tap'
 import { remoteKinds } from '../../../../../src/broker/reactor/remote-kinds.ts'
 import type { TopicId } from '../../../../../src/base/ids.ts'
 import { ErrorCode } from '../../../../../src/protocol/domain/error-code.ts'
+import { newLevel } from '../../../../../src/protocol/domain/versions.ts'
 import { groupId, join, key, Kit, leave, open, reset, save, type Sent, set, topicId } from './share-kit.ts'
 
 const { NONE, FENCED_STATE_EPOCH, GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, COORDINATOR_NOT_AVAILABLE } = ErrorCode
@@ -91,6 +92,23 @@ t.test('a reset creates a share group, but does not take over a consumer group',
   t.same(kit.reopen(), [3, '', ''])
   const consumer = { ...join, type: 'consumer', groupId: 'c', rebalanceTimeoutMs: 1000, owned: [] } as const
   t.same(kit.codes(consumer, { ...consumer, epoch: -1 }, { ...reset, groupId: 'c' }), [NONE, NONE, GROUP_ID_NOT_FOUND])
+})
+
+t.test("a group from before level 19 keeps Kafka's defaults, and a new one has those that lose nothing", async t => {
+  const kit = new Kit()
+  const settings = () => kit.ask('share-state-opened', open).settings
+  const deletion = { kind: 'delete-groups', groupIds: [groupId] } as const
+  kit.send(join)
+  kit.metadata.featureLevel = newLevel
+  kit.codes(leave, join)
+  t.has(settings(), { committedOnly: false, deliveryLimit: 5, backoffMs: 0 })
+  for (const creation of [join, reset]) {
+    for (const request of [leave, deletion]) kit.send(request)
+    t.equal(kit.coordinator.usage.bytes, 0, 'a deleted group leaves nothing')
+    kit.codes(creation, join, set({ 'share.delivery.count.limit': '3' }), { ...set({}), replaces: true })
+    kit.takeOver()
+    t.has(settings(), { committedOnly: true, deliveryLimit: 0, backoffMs: 1000 })
+  }
 })
 
 t.test('unlike in Kafka, the isolation level changes only in an empty group', async t => {
