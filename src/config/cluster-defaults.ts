@@ -3,7 +3,7 @@
  * each broker. As in Kafka, the metadata stores them as settings of all brokers, so `retention.ms` is stored as
  * `log.retention.ms`.
  */
-import { retrySourceKey } from '../protocol/domain/dead-letters.ts'
+import { holdsDeadLetters, retrySourceKey } from '../protocol/domain/dead-letters.ts'
 import { isInternal } from '../protocol/domain/internal-topics.ts'
 import { allBrokers, type BrokerConfigs } from './replication-rates.ts'
 import { type TopicSetting, topicSettings } from './topic-config.ts'
@@ -23,12 +23,13 @@ export const settingsByDefault: ReadonlyMap<string, TopicSetting> = new Map(
 /** These would compact, reject or restamp the failed messages in retry and dead-letter topics. */
 const notForFailures = /^(cleanup\.policy|message\.timestamp\.)/
 
-/** Returns the cluster's default that applies to a topic unless it has its own value. */
+/** Returns the default that applies to a topic unless it has its own value. No default deletes dead letters. */
 export function inheritedValue (
   { name, brokerWide }: TopicSetting,
   own: Config,
   { brokerConfigs }: WithDefaults
 ): string | undefined {
+  if (name.startsWith('retention.') && holdsDeadLetters(own)) return '-1'
   const value = brokerWide === undefined ? undefined : brokerConfigs?.[allBrokers]?.[brokerWide]
   if (value === undefined || isInternal({ config: own })) return undefined
   return own[retrySourceKey] && notForFailures.test(name) ? undefined : value
@@ -39,10 +40,9 @@ export function inheritedValue (
  * must not override the topic's `flush.messages` and `flush.ms`.
  */
 export function withInherited (own: Config, cluster: WithDefaults): Config {
-  const inherited = Object.keys(cluster.brokerConfigs?.[allBrokers] ?? {}).flatMap(name => {
-    const setting = settingsByDefault.get(name)
-    const value = setting && inheritedValue(setting, own, cluster)
-    return value === undefined ? [] : [[name === 'log.flush' ? name : setting!.name, value] as const]
+  const inherited = [...settingsByDefault].flatMap(([name, setting]) => {
+    const value = inheritedValue(setting, own, cluster)
+    return value === undefined ? [] : [[name === 'log.flush' ? name : setting.name, value] as const]
   })
   return inherited.length === 0 ? own : { ...Object.fromEntries(inherited), ...own }
 }

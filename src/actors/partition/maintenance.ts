@@ -27,6 +27,7 @@ import type { PartitionConfig } from './messages.ts'
 import type { PartitionState } from './partition-state.ts'
 import type { TableMemory } from './table-memory.ts'
 import type { RetentionGuard } from './cleanup/retention-guard.ts'
+import type { UnreadRetries } from './cleanup/unread-retries.ts'
 import type { MetadataRead } from '../controller/messages.ts'
 
 /** The interval of checkpoints, and of syncs in flush mode `interval`, while a partition is being written to. */
@@ -78,6 +79,7 @@ export interface MaintenanceOptions extends Dates {
   readonly checkpoints: CheckpointThrottle | undefined
   readonly tableMemory?: TableMemory | undefined
   readonly limits: () => PartitionConfig
+  readonly unread: UnreadRetries
   /** Omitted if the settings cannot be outdated, as on a standalone broker or in the partition of jobs. */
   readonly guard: RetentionGuard | undefined
 }
@@ -192,7 +194,7 @@ export class Maintenance {
     if (this.#compaction.needsSnapshot && this.#snapshot === undefined) this.#takeSnapshot()
     if (this.#canSaveSnapshot()) this.#checkpoint(out)
     return log.isWorking || !isCovered || this.#pending.isDelivering || this.#compaction.isWorking ||
-      this.#options.tiering.archiver?.isWorking === true
+      this.#options.tiering.archiver?.isWorking === true || this.#options.unread.isAsking
   }
 
   /** Counts appended bytes towards the next checkpoint and snapshot. */
@@ -372,7 +374,7 @@ export class Maintenance {
 
   /** Expires old segments and producer state. Returns false if a segment must stay until a snapshot covers it. */
   #applyRetention (out: Outbox, now: number, recentFrom = this.#recentFrom(now)): boolean {
-    const { state, check, quota } = this.#options
+    const { state, check, quota, unread, wallMs } = this.#options
     check.readClock(now)
     state.producers.expire(expiryMsOf(this.#options, now, producerIdleMsMax) - producerIdleMsMax, recentFrom)
     quota.trim(now)
@@ -383,6 +385,7 @@ export class Maintenance {
     this.#pending.checkSpace(out, now)
     this.#pending.shrink(out)
     this.#options.tiering.step(out, now)
+    unread.check(() => state.archive?.hasExtents === true || this.#mayHaveExpired(now), wallMs(now), out)
     const isCovered = this.#removeFiles(out, now)
     this.#compaction.check(out, now)
     this.watchLog(out, now)
@@ -395,18 +398,23 @@ export class Maintenance {
 
   /** Whether retention may delete records at once. Otherwise it does so when the settings have been confirmed. */
   mayExpire (out: Outbox, now: number): boolean {
-    const { guard, tiering, wallMs } = this.#options
+    const { guard, tiering } = this.#options
     if (guard === undefined) return true
     const { log } = this.#replica
     const isDue = tiering.archiver?.hasExpiredExtents(now) === true || tiering.archiver?.checks.isWaiting === true ||
-      log.mayHaveExpired({
-        local: tiering.localRetention(now),
-        wallMs: wallMs(now),
-        expiryMs: this.#logExpiryMs(now),
-        limit: Math.min(this.#deletableEnd(), log.highWatermark) as Offset,
-        hiddenBytes: this.#pending.hiddenBytes
-      })
+      this.#mayHaveExpired(now)
     return guard.request(isDue, log.rejection === 'full' || this.#pending.needsPromptRetention, out, now)
+  }
+
+  #mayHaveExpired (now: number): boolean {
+    const { log } = this.#replica
+    return log.mayHaveExpired({
+      local: this.#options.tiering.localRetention(now),
+      wallMs: this.#options.wallMs(now),
+      expiryMs: this.#logExpiryMs(now),
+      limit: Math.min(this.#deletableEnd(), log.highWatermark) as Offset,
+      hiddenBytes: this.#pending.hiddenBytes
+    })
   }
 
   #logExpiryMs (now: number): number {
@@ -428,13 +436,14 @@ export class Maintenance {
     const neededFrom = this.#replica.state.neededFrom(log.snapshotOffset)
     this.#noteSaved()
     this.#retainedWith = log.snapshotOffset
-    const { tiering, wallMs } = this.#options
+    const { tiering, unread, wallMs } = this.#options
     const mayExpire = isConfirmed || this.mayExpire(out, now)
     if (mayExpire) tiering.archiver?.expire(out, now)
     if (isConfirmed) tiering.archiver?.checks.confirmed(out)
-    const limit = mayExpire ? this.#deletableEnd() : 0
+    const local = tiering.localRetention(now)
+    const limit = mayExpire ? Math.min(this.#deletableEnd(), local === undefined ? unread.start : Infinity) : 0
     const expiryMs = this.#logExpiryMs(now)
-    log.applyRetention(wallMs(now), out, limit, this.#pending.hiddenBytes, expiryMs, tiering.localRetention(now))
+    log.applyRetention(wallMs(now), out, limit, this.#pending.hiddenBytes, expiryMs, local)
     const [first, second = first] = log.readableSegments
     const isCovered = neededFrom === Infinity && second!.base <= log.snapshotOffset
     if (!isCovered) this.#takeRoutineSnapshot()

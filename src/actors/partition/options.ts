@@ -18,6 +18,7 @@ import type { PendingJobs } from './jobs/pending-jobs.ts'
 import type { PendingMetrics } from './pending/deliveries.ts'
 import type { MovedMessages, PendingEvent, PendingMessagesOptions } from './pending/pending-messages.ts'
 import type { ShareEvent } from './share/share-groups.ts'
+import type { CommittedListed } from '../coordinator/groups/messages.ts'
 import type { OutcomeKnown, TransactionJoined, WriteMarkers } from '../coordinator/transactions/messages.ts'
 import type { AppendMetrics } from './writing/append-counts.ts'
 import type { UnpackDue } from './writing/unpack-queue.ts'
@@ -126,6 +127,7 @@ export type PartitionMessage =
   MaintenanceMessage |
   TieringMessage |
   TargetFound |
+  CommittedListed |
   UnpackDue |
   WriteMarkers |
   TransactionJoined |

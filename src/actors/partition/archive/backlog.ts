@@ -106,7 +106,7 @@ export function expiredExtents (
     // A timestamp seemed to lie in the future if the uploader's clock was behind, so it counts once it is in the past.
     const isOld = retentionMs >= 0 && Math.max(newestMs, maxTimestamp <= wallMs ? maxTimestamp : -1) < oldestMs
     const isTooMuch = retentionBytes >= 0 && totalBytes - expired.bytes - bytes >= retentionBytes
-    if (end > endMax || (!isOld && !isTooMuch)) break
+    if (end > Math.min(endMax, dependencies.unread.start) || (!isOld && !isTooMuch)) break
     expired.end = end
     expired.segments++
     expired.bytes += bytes

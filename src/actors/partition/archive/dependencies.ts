@@ -4,6 +4,7 @@ import type { Dates } from '../../../base/timing/dates.ts'
 import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Deletions } from '../cleanup/deletions.ts'
+import type { UnreadRetries } from '../cleanup/unread-retries.ts'
 import type { PartitionConfig } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 import type { Pending } from '../pending/pending.ts'
@@ -16,6 +17,7 @@ export interface ArchiveDependencies extends Dates {
   readonly state: PartitionState
   readonly offsets: ClientOffsets
   readonly deletions: Deletions
+  readonly unread: UnreadRetries
   readonly pending: Pending
   readonly limits: () => PartitionConfig
   /** Whether the settings need no confirmation. Otherwise it asks for one, if any work waits for that. */
