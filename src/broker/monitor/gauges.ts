@@ -18,11 +18,18 @@ const own: readonly Exported[] = [
     "Estimated age of a group's oldest unread message"
   ],
   ['idleSeconds.group', 'consumergroup_idle_seconds', 'consumergroup', 'Time since a group had a member or a commit'],
+  ['isStalled.group', 'consumergroup_stalled', 'consumergroup', 'Whether a group has a lag and does not advance'],
+  [
+    'retentionRatio.group',
+    'consumergroup_lag_retention_ratio',
+    'consumergroup',
+    "Age of a group's oldest unread message, divided by the retention of its topic"
+  ],
   [
     'lost.group',
     'consumergroup_lost_offsets',
     'consumergroup',
-    'Offsets deleted before a share group had finished them; 0 after 15 minutes without a loss'
+    'Offsets deleted before a group had finished them, until it goes on; a share group keeps them for 15 minutes'
   ],
   [
     'retries.group',

@@ -15,6 +15,8 @@ export interface AskLog {
   hasTime(): boolean
   /** Resolves to undefined if the partition's leader does not tell. */
   firstMessage(topic: string, index: number, from: number): Promise<Found | undefined>
+  /** Returns how long the topic keeps an unread message, which may be Infinity. */
+  retentionMs(topic: string): number
 }
 
 /** The offsets that a group has yet to read in one partition. */
@@ -102,6 +104,22 @@ const marksMax = 12
 export class PartitionEnds {
   /** The end offsets that the partition was seen to have, oldest and lowest first. */
   #marks: Mark[] = []
+  /** The latest offsets that were found to hold no message, but only the markers of transactions. */
+  #empty: { readonly start: number, readonly end: number }
+
+  /** @param logStart  one offset below it may have been a marker, which some consumers never commit */
+  constructor (logStart = 0) {
+    this.#empty = { start: logStart - 1, end: logStart }
+  }
+
+  noteEmpty (start: number, end: number): void {
+    this.#empty = { start: end === this.#empty.end ? Math.min(start, this.#empty.start) : start, end }
+  }
+
+  /** Returns how many offsets were deleted before a group had read them, unless they held no message. */
+  lostCount (committed: number, logStart: number): number {
+    return committed >= this.#empty.start && logStart <= this.#empty.end ? 0 : Math.max(0, logStart - committed)
+  }
 
   /** Records the current end offset, and drops the history below `unread`, the oldest offset any group needs. */
   observe (end: number, unread: number, nowMs: number): void {

@@ -7,6 +7,8 @@ export interface GroupOffsets {
   readonly groupId: string
   readonly members: number
   readonly idleMs: number
+  /** Only a share group has it. */
+  readonly isOrdered?: boolean | undefined
   /** How many unfinished offsets a share group has recently lost. */
   readonly lostCount?: number | undefined
   /** Whether another broker coordinates the group, and so adds its rates to the cluster's history. */
@@ -15,7 +17,7 @@ export interface GroupOffsets {
     readonly topic: string
     /** The sums of the partitions that are not listed. */
     readonly rest?: { readonly count: number, readonly lag: number, readonly progress: number }
-    /** `lag` and `end` are undefined if the partition's leader did not respond. */
+    /** `lag`, `start` and `end` are undefined if the partition's leader did not respond. */
     readonly partitions: ReadonlyArray<
       {
         readonly index: number
@@ -23,6 +25,7 @@ export interface GroupOffsets {
         /** How many offsets after `committed` a share group has finished. They are not part of `lag`. */
         readonly finished?: number | undefined
         readonly lag?: number | undefined
+        readonly start?: number | undefined
         readonly end?: number | undefined
       }
     >
@@ -37,7 +40,12 @@ interface GroupReading {
   readonly lagSeconds: number
   /** A lower bound of that age, which is always known. */
   readonly leastSeconds: number
-  readonly lostCount?: number | undefined
+  /** The largest share of its topic's retention that an unread message has reached; NaN if that is unknown. */
+  readonly retentionRatio: number
+  /** How many offsets were deleted before the group had finished them; NaN if that is unknown. */
+  readonly lostCount: number
+  /** Whether its members may leave messages unfinished on purpose, as those of a share group postpone them. */
+  readonly mayPostpone: boolean
   readonly isFollowed?: boolean
   /** How much the lag has grown over about the last `stepMs` of {@link LagTracker}; NaN if that is unknown. */
   readonly growth: number
@@ -57,6 +65,10 @@ export interface Offsets {
   readonly orderedEnds: ReadonlyMap<string, readonly number[]>
 }
 
+type Ages = readonly [ageMs: number, leastMs: number, leastRatio: number]
+
+/** An unread message raises an alert when it has reached this share of its topic's retention. */
+export const expiringRatio = 0.5
 /** How many past lag values are kept within `stepMs`, the period over which the growth of a lag is measured. */
 const lagsPerStep = 10
 /** Kafka's clients commit this often by default. */
@@ -86,18 +98,21 @@ export class LagTracker {
     while (lags.length > 1 && nowMs - lags[1]!.atMs >= this.#stepMs) lags.shift()
     const earlier = lags.length > 0 && nowMs - lags[0]!.atMs >= this.#stepMs ? lags[0]!.byGroup : undefined
     const readings = new Map<string, GroupReading>()
-    for (const { groupId, members, idleMs, lostCount, isFollowed = false, topics } of groups) {
+    for (const { groupId, members, idleMs, isOrdered, lostCount = 0, isFollowed = false, topics } of groups) {
       const committed = new Map<string, readonly [number, number]>()
-      let lag = 0
+      let [lag, passed] = [0, 0]
       for (const { topic, partitions, rest } of topics) {
         lag += rest?.lag ?? 0
         const progress = partitions.reduce((sum, { committed, finished = 0 }) => sum + committed + finished, 0)
         committed.set(topic, [progress + (rest?.progress ?? 0), partitions.length + (rest?.count ?? 0)])
-        for (const { lag: own = NaN } of partitions) lag += own
+        for (const { index, committed, start = 0, lag: own = NaN } of partitions) {
+          lag += own
+          passed += this.#ends.get(topic)?.[index]?.lostCount(committed, start) ?? 0
+        }
         await pause()
       }
       const growth = lag - (earlier?.get(groupId) ?? NaN)
-      const [ageMs, leastMs] = ages.get(groupId) ?? [0, 0]
+      const [ageMs, leastMs, leastRatio] = ages.get(groupId) ?? [0, 0, 0]
       const [lagSeconds, leastSeconds] = [Number.isNaN(lag) ? NaN : ageMs / 1000, leastMs / 1000]
       readings.set(groupId, {
         members,
@@ -105,7 +120,10 @@ export class LagTracker {
         lag,
         lagSeconds,
         leastSeconds,
-        lostCount,
+        // While a value is unknown, its lower bound can raise an alert, but cannot end it.
+        retentionRatio: Number.isNaN(lagSeconds) && leastRatio <= expiringRatio ? NaN : leastRatio,
+        lostCount: Math.max(lostCount, passed) || (Number.isNaN(lag) ? NaN : 0),
+        mayPostpone: isOrdered !== undefined && members > 0,
         isFollowed,
         growth,
         committed
@@ -117,13 +135,16 @@ export class LagTracker {
     return readings
   }
 
-  /** Returns the age of each lagging group's oldest unread message, and a lower bound for the case that it is NaN. */
+  /**
+   * Returns the age of each lagging group's oldest unread message, a lower bound for the case that it is NaN, and the
+   * largest ratio of such a bound to its topic's retention.
+   */
   async #agesOf (
     groups: readonly GroupOffsets[],
     nowMs: number,
     pause: () => Promise<void> | undefined,
     log: AskLog | undefined
-  ): Promise<Map<string, readonly [ageMs: number, leastMs: number]>> {
+  ): Promise<Map<string, Ages>> {
     const ends = await this.#observe(groups, nowMs, pause)
     const backlogs: Backlog[] = []
     for (const { groupId, topics } of groups) {
@@ -135,12 +156,14 @@ export class LagTracker {
       }
       await pause()
     }
-    const ages = new Map<string, readonly [number, number]>()
+    const ages = new Map<string, Ages>()
     for (const [at, ownMs] of (await this.#ages.read(backlogs, nowMs, log)).entries()) {
-      const { groupId, start, ends } = backlogs[at]!
-      const [ageMs, leastMs] = ages.get(groupId) ?? [0, 0]
+      const { groupId, topic, start, end, ends } = backlogs[at]!
+      if (ownMs === 0) ends.noteEmpty(start, end)
+      const [ageMs, leastMs, leastRatio] = ages.get(groupId) ?? [0, 0, 0]
       const ownLeastMs = Number.isNaN(ownMs) ? ends.seenMs(start, nowMs) : ownMs
-      ages.set(groupId, [Math.max(ageMs, ownMs), Math.max(leastMs, ownLeastMs)])
+      const ownRatio = ownLeastMs / Math.max(1, log?.retentionMs(topic) ?? Infinity)
+      ages.set(groupId, [Math.max(ageMs, ownMs), Math.max(leastMs, ownLeastMs), Math.max(leastRatio, ownRatio)])
     }
     return ages
   }
@@ -156,9 +179,9 @@ export class LagTracker {
       const known = this.#ends.get(topic) ?? []
       ends.set(topic, known)
       for (const [index, same] of Map.groupBy(readers.flatMap(({ partitions }) => partitions), ({ index }) => index)) {
-        const { end } = same[0]!
+        const { start, end } = same[0]!
         if (end === undefined) continue
-        known[index] ??= new PartitionEnds()
+        known[index] ??= new PartitionEnds(start)
         const unread = same.reduce((oldest, { lag, finished = 0 }) => Math.min(oldest, end - lag! - finished), end)
         known[index].observe(end, unread, nowMs)
       }
@@ -207,11 +230,13 @@ export function sampleOffsets (
 function agingOf (before: GroupReading | undefined, after: GroupReading, seconds: number): number {
   if (after.leastSeconds === 0) return 0
   const trend = (after.lagSeconds - (before?.lagSeconds ?? NaN)) / seconds
-  const isReading = after.committed.entries().some(([topic, [sum]]) => sum !== before?.committed.get(topic)?.[0])
   // Without members and recent commits, the group has stopped reading.
   const hasLeft = after.members === 0 && after.idleMs > commitMsMax
-  return isReading && !hasLeft && !Number.isNaN(trend) ? Math.min(1, Math.max(0, trend)) : 1
+  return isReading(before, after) && !hasLeft && !Number.isNaN(trend) ? Math.min(1, Math.max(0, trend)) : 1
 }
+
+const isReading = (before: GroupReading | undefined, after: GroupReading): boolean =>
+  after.committed.entries().some(([topic, [sum]]) => sum !== before?.committed.get(topic)?.[0])
 
 function sampleGroups (
   sample: Sample,
@@ -219,13 +244,17 @@ function sampleGroups (
   after: NonNullable<Offsets['groups']>,
   seconds: number
 ): void {
-  sample.measured('group.lag', 'lost.group')
+  sample.measured('group.lag', 'lost.group', 'retentionRatio.group')
   let total = 0
-  for (const [group, { members, idleMs, lag, lostCount, isFollowed, growth, committed }] of after) {
+  for (const [group, reading] of after) {
+    const { members, idleMs, lag, retentionRatio, lostCount, mayPostpone, isFollowed, growth, committed } = reading
     sample.set('group.members', members, group)
     sample.set('idleSeconds.group', idleMs / 1000, group)
     sample.set('group.lag', lag, group)
-    if (lostCount !== undefined) sample.set('lost.group', lostCount, group)
+    sample.set('retentionRatio.group', retentionRatio, group)
+    sample.set('lost.group', lostCount, group)
+    const isStalled = before?.has(group) === true ? Number(!isReading(before.get(group), reading)) : NaN
+    sample.set('isStalled.group', lag === 0 || mayPostpone ? 0 : isStalled, group)
     // A group without lag is not falling behind, whatever its earlier lag was.
     sample.set('lagGrowth.group', lag === 0 ? 0 : growth, group)
     if (isFollowed === true) continue

@@ -12,6 +12,7 @@ import { exactDuration } from '../../base/text/units.ts'
 import { blockageAsText } from './blocked-keys.ts'
 import { firstCountOf, increaseOf, rateOf } from './counter-queries.ts'
 import { quotaKinds } from '../../protocol/domain/prefix-quota.ts'
+import { expiringRatio } from './offset-samples.ts'
 import { parseQuotaSubject } from './quota-samples.ts'
 import type { Sample, Signal, Values } from './sample.ts'
 import { nearLimitRatio, type SharedLimit, sharedLimits } from '../../runtime/metrics/shared-limits.ts'
@@ -475,25 +476,26 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       severity: 'warning',
       resource: 'group',
       reporter: 'leader',
-      condition: `The lag of a consumer group that was active within ${span(abandoned)} keeps rising, ` +
-        `and exceeds ${span(lagAge)}`,
+      condition: `The lag of a consumer group that was active within ${span(abandoned)} keeps rising or is not ` +
+        `being read, and exceeds ${span(lagAge)}`,
       remedy: 'The consumers are gone, stuck or too slow. Check them, or add more. Delete a group that is not needed.',
       forMs: config.alertsLagForMs,
-      promql: `${ofGroup('lag_sum')} > ${ofGroup(`lag_sum offset ${lagStep}`)} ` +
+      promql: `(${ofGroup('lag_sum')} > ${ofGroup(`lag_sum offset ${lagStep}`)} or ${ofGroup('stalled')} == 1) ` +
         `and ${ofGroup('lag_seconds')} > ${lagAge} and ${ofGroup('idle_seconds')} < ${abandoned}`,
       check: sample =>
         select(
           sample,
           'group.lag',
           group => {
-            const growth = sample.get('lagGrowth.group', group)
+            const rise = sample.get('lagGrowth.group', group)
+            const growth = rise > 0 ? rise : Math.max(rise, sample.get('isStalled.group', group))
             // While the age is unknown, its lower bound can raise the alert, but cannot end it.
             const isOld = sample.get('leastLagSeconds.group', group) > lagAge
             return growth > 0 && !isOld ? sample.get('group.lagSeconds', group) - lagAge : growth
           },
           group => sample.get('idleSeconds.group', group) < abandoned
         ),
-      summary: (group, lag) => `Group ${group} is ${counted(lag, 'offset')} behind, and its lag keeps rising`
+      summary: (group, lag) => `Group ${group} is ${counted(lag, 'offset')} behind, and does not catch up`
     },
     RetriesWaiting: {
       severity: 'warning',
@@ -520,13 +522,26 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       check: ({ blockages }) => blockages && new Map(blockages.entries().map(([group, { ageMs }]) => [group, ageMs])),
       summary: (group, ageMs, { blockages }, key) => blockageAsText(group, blockages!.get(key)!, span(ageMs / 1000))
     },
+    UnreadMessagesExpiring: {
+      severity: 'warning',
+      resource: 'group',
+      reporter: 'leader',
+      condition: `A message that a group has not finished has reached ${100 * expiringRatio} % of its topic's retention`,
+      remedy: "Start or repair the group's consumers, or raise the topic's retention.ms. Delete a group that is not " +
+        'needed.',
+      forMs: 0,
+      promql: `${ofGroup('lag_retention_ratio')} > ${expiringRatio}`,
+      check: above('retentionRatio.group', expiringRatio),
+      summary: (group, ratio) =>
+        `Group ${group} has not finished a message that has reached ${Math.floor(100 * ratio)} % of its retention`
+    },
     UnfinishedMessagesDeleted: {
       severity: 'critical',
       resource: 'group',
       reporter: 'leader',
-      condition: 'A share group has found in the last 15 minutes that messages were deleted before it finished them',
-      remedy: `The line "share group has lost records" in the leader's log names the partition. Raise the topic's ` +
-        'retention, repair what holds the group up, and send the messages again.',
+      condition: 'Messages were deleted before a group had finished them',
+      remedy: `Raise the topic's retention, repair what holds the group up, and send the messages again. Delete a ` +
+        `group that is not needed. For a share group, the leader's log has the line "share group has lost records".`,
       forMs: 0,
       promql: `${ofGroup('lost_offsets')} > 0`,
       check: above('lost.group', 0),

@@ -23,6 +23,8 @@ type RuleInput =
   'lagGrowth.group' |
   'leastLagSeconds.group' |
   'idleSeconds.group' |
+  'isStalled.group' |
+  'retentionRatio.group' |
   'lost.group' |
   'retries.group' |
   'isHeld.tube' |

@@ -29,7 +29,7 @@ import { partitionRanges } from '../../net/gateway/partition-ranges.ts'
 import { readQuotaUse } from '../../net/gateway/quota-use.ts'
 import { askTubes, jobsLeaderOf, type TubeQuery, tubeQueryOf } from '../../net/http/tube-counts.ts'
 import type { ReactorInit } from '../actor-specs.ts'
-import { askingLeaders } from './age-readings.ts'
+import { ageingClock, askingLeaders } from './age-readings.ts'
 import { readKeys } from './key-readings.ts'
 import { readRetries } from './retry-readings.ts'
 import { type DeadLetterEnds, readDeadLetterEnds, sampleUncounted } from './uncounted-topics.ts'
@@ -259,8 +259,10 @@ export class Sampler {
       .reduce((sum, { partitions }) => sum + partitions.length, wanted.length)
     const active = lags?.groups.filter(({ members, idleMs }) => members > 0 || idleMs < config.alertsAbandonedAfterMs)
     const hasTime = (): boolean => this.#ageMs({ monotonicMs }) < askingMsMax
+    const ageing = ageingClock(clock)
+    const log = askingLeaders(gateway, ageing, config)
     const [groups, keys, retries] = await Promise.all([
-      lags && this.#groups.read(lags.groups, monotonicMs, () => this.#pause(), askingLeaders(gateway, clock)),
+      lags && this.#groups.read(lags.groups, ageing.monotonicMs(), () => this.#pause(), log),
       active && readKeys(gateway, active, hasTime),
       active && readRetries(gateway, active, hasTime)
     ])

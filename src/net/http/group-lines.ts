@@ -36,8 +36,9 @@ export interface TopicLag {
     readonly committed: number
     /** How many offsets after `committed` a share group has finished. They are not part of `lag`. */
     readonly finished?: number | undefined
-    /** `lag` and `end` (the high watermark) are undefined if the partition's leader did not respond. */
+    /** `lag`, the log's `start` and `end` (the high watermark) are undefined if its leader did not respond. */
     readonly lag: number | undefined
+    readonly start?: number | undefined
     readonly end?: number | undefined
   }>
 }

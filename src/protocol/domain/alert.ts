@@ -39,6 +39,7 @@ export const ruleNames = [
   'GroupLagRising',
   'RetriesWaiting',
   'KeyBlocked',
+  'UnreadMessagesExpiring',
   'UnfinishedMessagesDeleted',
   'JobsWaiting',
   'DeadLetters',

@@ -10,7 +10,12 @@ import type { Alert } from '../../../src/protocol/domain/alert.ts'
 import type { Logger } from '../../../src/base/logging/logger.ts'
 import { changedSettings } from '../../../src/broker/log-lines/start.ts'
 import { Evaluator } from '../../../src/broker/monitor/evaluator.ts'
-import { LagTracker, type Offsets, sampleOffsets } from '../../../src/broker/monitor/offset-samples.ts'
+import {
+  type GroupOffsets,
+  LagTracker,
+  type Offsets,
+  sampleOffsets
+} from '../../../src/broker/monitor/offset-samples.ts'
 import { lagStepMs } from '../../../src/broker/monitor/rules.ts'
 import { Sample } from '../../../src/broker/monitor/sample.ts'
 import { Webhook } from '../../../src/broker/monitor/webhook.ts'
@@ -150,6 +155,37 @@ t.test('lag', async t => {
   ])
   t.same(await alertsOf(Infinity, minute => 500 * minute), ['20 GroupLagRising firing'], 'a slow consumer')
   t.same(await alertsOf(0, () => 0), ['20 GroupLagRising firing'], 'all consumers have died')
+})
+
+t.test('unread messages on a quiet topic', async t => {
+  /** The offsets 10 to 99 arrive at minute 1, and retention deletes them at minute 101. */
+  const alertsOf = async (group: Partial<GroupOffsets>, firstMessage = 10): Promise<string[]> => {
+    const [evaluate, tracker, sent] = [evaluating(), new LagTracker(lagStepMs(config)), [] as string[]]
+    const found = { offset: firstMessage, atMs: firstMessage < 100 ? minuteMs : NaN }
+    const log = { hasTime: () => true, firstMessage: async () => found, retentionMs: () => 100 * minuteMs }
+    let before: Offsets | undefined
+    for (const minute of minutes(110)) {
+      const [start, end] = [minute < 101 ? 0 : 100, minute < 1 ? 10 : 100]
+      const partitions = [{ index: 0, committed: 10, start, end, lag: end - Math.max(10, start) }]
+      const read = [{ groupId: 'g', members: 1, idleMs: 0, topics: [{ topic: 'a', partitions }], ...group }]
+      const monotonicMs = minute * minuteMs
+      const groups = await tracker.read(read, monotonicMs, () => undefined, log)
+      const sample = new Sample()
+      sampleOffsets(sample, before, before = { monotonicMs, groups, orderedEnds: new Map() })
+      sent.push(...evaluate(minute, sample))
+    }
+    return sent
+  }
+  const loss = [
+    '52 UnreadMessagesExpiring firing',
+    '101 UnreadMessagesExpiring resolved',
+    '101 UnfinishedMessagesDeleted firing'
+  ]
+  const stalled = ['20 GroupLagRising firing', loss[0], '80 GroupLagRising firing', '101 GroupLagRising resolved']
+  t.same(await alertsOf({}), [...stalled, ...loss.slice(1)])
+  t.same(await alertsOf({ members: 0, idleMs: Infinity }), loss, 'an abandoned group')
+  t.same(await alertsOf({ isOrdered: false }), loss, 'a share group may have postponed them')
+  t.same(await alertsOf({}, 100), [], 'the markers of transactions are no messages')
 })
 
 const alert: Alert = {

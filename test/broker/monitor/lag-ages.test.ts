@@ -10,6 +10,7 @@ function watching (timeOf: (offset: number) => number | undefined, partitionCoun
   const asked: number[] = []
   const log: AskLog = {
     hasTime: () => true,
+    retentionMs: () => Infinity,
     firstMessage: async (_topic, _index, offset) => {
       asked.push(offset)
       const time = timeOf(offset)

@@ -47,11 +47,12 @@ t.test('text of users stays in its cell and on its line', async t => {
 
 t.test('neither an offset beyond the end nor a missing one passes for no lag', async t => {
   const group: Group = { id: 'billing', state: 'Empty', type: 'classic', assignor: '', coordinator, members: [] }
-  const textAt = (committed: number | null, lag: number | null = 0): string => {
-    const partitions = [{ topic: 'orders', partition: 0, committed, start: 0, end: 62, lag, lagSeconds: lag }]
+  const textAt = (committed: number | null, lag: number | null = 0, start = 0): string => {
+    const partitions = [{ topic: 'orders', partition: 0, committed, start, end: 62, lag, lagSeconds: lag }]
     return groupAsText(group, { partitions, gone: [], hidden: [], omitted: 0 })
   }
   t.notMatch(textAt(62), /warning/)
+  t.match(textAt(10, 0, 62), /deleted before the group had finished them: up to 52 messages/)
   t.match(textAt(196), /beyond the end of 1 partition/)
   t.match(textAt(null, null), /lag: unknown in 1 partition$/)
 })
