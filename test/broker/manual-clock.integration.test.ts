@@ -57,7 +57,7 @@ t.test('messages are as old as the date says', async t => {
 })
 
 t.test('committed offsets expire by the date, and members stay', async t => {
-  const broker = await openBroker(t, { clock: 'manual' })
+  const broker = await openBroker(t, { clock: 'manual', offsetsRetentionMs: 7 * day })
   const { kafka, admin } = await openKafka(t, broker.address)
   await admin.createTopics({ topics: [{ topic: 'read' }] })
   await admin.setOffsets({ groupId: 'idle', topic: 'read', partitions: [{ partition: 0, offset: '0' }] })

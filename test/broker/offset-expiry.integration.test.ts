@@ -12,7 +12,13 @@ const day = 24 * 3_600_000
 const retentionMs = 7 * day
 
 const loggingFile = join(await temporaryFolder(t), 'log')
-const broker = await openBroker(t, { clock: 'manual', loggingLevel: 'info', loggingFile, httpConsole: 'on' })
+const broker = await openBroker(t, {
+  clock: 'manual',
+  offsetsRetentionMs: retentionMs,
+  loggingLevel: 'info',
+  loggingFile,
+  httpConsole: 'on'
+})
 const client = new RingMQ({ brokers: broker.address })
 t.teardown(async () => await client.close())
 const admin = client.admin()

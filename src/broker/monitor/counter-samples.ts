@@ -93,6 +93,7 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
   for (const [index, limit] of sharedLimitNames.entries()) {
     sample.set('used.limit', after.totals[metrics.limitUsed.slot + index]!, limit)
   }
+  sample.set('evictedGroups', rate(metrics.evictedGroups))
   sample.set('routingFailures', rate(metrics.orderedRoutingFailures))
   sample.set('scheduleOverdue', gauge(metrics.scheduleOverdueSeconds))
   sample.set('suspendedSchedules', gauge(metrics.schedulesSuspended))

@@ -26,6 +26,7 @@ const outageReasons = {
 }
 
 const memoryPercent = 85
+const hourMs = 3_600_000
 const usesOf = (sample: Sample): string => `the largest uses are ${largestUses(use => sample.get('memory.use', use))}`
 
 export interface Rule {
@@ -546,6 +547,19 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       promql: `${ofGroup('lost_offsets')} > 0`,
       check: above('lost.group', 0),
       summary: (group, count) => `Group ${group} has lost up to ${counted(count, 'unfinished message')} to deletion`
+    },
+    GroupsEvicted: {
+      ...own,
+      severity: 'warning',
+      condition: 'A full coordinator or quota has deleted idle consumer groups within the last hour',
+      remedy: `The line "an idle group was evicted" in the broker's log has their offsets. Delete the groups that are ` +
+        'not needed, raise the quota, or stop the client that adds groups.',
+      forMs: 0,
+      windowMs: hourMs,
+      promql: `${increaseOf('ringmq_evicted_groups_total', hourMs)} > 0 or ` +
+        firstCountOf('ringmq_evicted_groups_total', hourMs),
+      check: above('evictedGroups', 0),
+      summary: broker => `Broker ${broker} has deleted idle consumer groups to make room for others`
     },
     JobsWaiting: {
       severity: 'warning',

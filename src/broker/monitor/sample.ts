@@ -44,6 +44,7 @@ type RuleInput =
   `archiveOutage-${OutageCause}` |
   'backupAge' |
   'isExpirySuspended' |
+  'evictedGroups' |
   'routingFailures' |
   'scheduleOverdue' |
   'missedTicks' |

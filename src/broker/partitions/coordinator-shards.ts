@@ -23,6 +23,7 @@ import type { LogEntries } from '../../replication/replica/log-entries.ts'
 import type { Admission } from '../../actors/common/state-memory.ts'
 import { SnapshotTurn } from '../../replication/replica/pacing/snapshot-turn.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
+import type { ThreadCounters } from '../../runtime/metrics/metrics.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { ExpiryLog } from './expiry-log.ts'
@@ -43,13 +44,14 @@ export interface ShardDependencies {
   readonly stateMemory: Admission
   readonly memory: MemoryBudget
   readonly logger: Logger
+  readonly metrics: ThreadCounters
   readonly gateway: () => Gateway | undefined
 }
 
 export function openShard (
   entries: CoordinatedEntries,
   options: Omit<CoordinatorShardOptions<never, never, never>, 'entries' | 'coordinate' | 'takes' | 'needsNoLog'>,
-  { config, random, clock, network, catalog, stateMemory, memory, logger, gateway }: ShardDependencies
+  { config, random, clock, network, catalog, stateMemory, memory, logger, metrics, gateway }: ShardDependencies
 ): Shard {
   const { controller, partition, replica, topicId } = options
   const dates = { wallMs: () => clock.wallMs(), dueMs: clock.dueMs, expiryMs: clock.expiryMs }
@@ -67,7 +69,7 @@ export function openShard (
         place: { topicId, partition, network },
         catalog,
         countFinished,
-        expiryReports: new ExpiryLog(logger, gateway),
+        expiryReports: new ExpiryLog(logger, metrics, gateway),
         stateMemory,
         canDecide: () => host.canDecide,
         table: host.machine,

@@ -1,11 +1,13 @@
 /**
- * Logs the expiry of a group's offsets, and warns beforehand if the group has unread messages. The coordinator does not
- * know where partitions end, so this asks their leaders.
+ * Logs the expiry or eviction of a group's offsets, and warns before an expiry if the group has unread messages. The
+ * coordinator does not know where partitions end, so this asks their leaders.
  */
 import type { ExpiringOffsets, ExpiryReports } from '../../actors/coordinator/groups/group-expiry.ts'
+import type { CommittedGroup } from '../../actors/coordinator/groups/messages.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { lagIn, partitionRanges } from '../../net/gateway/partition-ranges.ts'
+import { metrics, type ThreadCounters } from '../../runtime/metrics/metrics.ts'
 
 /** The most offsets in one log line. With them, an operator can set an expired group back to where it was. */
 const offsetsShownMax = 100
@@ -16,6 +18,7 @@ const keyOf = ({ groupId, id, expiresAtMs }: ExpiringOffsets): string => `${id} 
 /** Serves one coordinator. */
 export class ExpiryLog implements ExpiryReports {
   readonly #logger: Logger
+  readonly #counters: ThreadCounters
   readonly #gateway: () => Gateway | undefined
   /** The keys of the offsets that have had their warning, and are still about to expire. */
   #warned = new Set<string>()
@@ -24,15 +27,25 @@ export class ExpiryLog implements ExpiryReports {
   #isChecking = false
 
   /** @param gateway  returns the thread's network actor, which is replaced when it restarts */
-  constructor (logger: Logger, gateway: () => Gateway | undefined) {
+  constructor (logger: Logger, counters: ThreadCounters, gateway: () => Gateway | undefined) {
     this.#logger = logger
+    this.#counters = counters
     this.#gateway = gateway
   }
 
-  expired ({ groupId, id, offsets }: ExpiringOffsets): void {
+  expired (removed: ExpiringOffsets): void {
+    this.#logger.info(this.#fieldsOf(removed.groupId, removed), 'offsets have expired')
+  }
+
+  evicted (groupId: string, topics: CommittedGroup['topics']): void {
+    this.#counters.add(metrics.evictedGroups)
+    for (const topic of topics) this.#logger.warn(this.#fieldsOf(groupId, topic), 'an idle group was evicted')
+  }
+
+  #fieldsOf (group: string, { id, offsets }: CommittedGroup['topics'][number]) {
     const topic = this.#gateway()?.metadata.byId(id)?.name ?? id
     const shown = Object.fromEntries(offsets.slice(0, offsetsShownMax).map(([index, offset]) => [index, offset]))
-    this.#logger.info({ group: groupId, topic, partitions: offsets.length, offsets: shown }, 'offsets have expired')
+    return { group, topic, partitions: offsets.length, offsets: shown }
   }
 
   expiring (all: readonly ExpiringOffsets[]): void {

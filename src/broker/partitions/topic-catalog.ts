@@ -1,6 +1,5 @@
 /** Lets the group coordinators read their thread's copies of the metadata and the ACLs. */
 import type { TopicCatalog } from '../../actors/coordinator/groups/assigned/topic-index.ts'
-import { groupConfigDefaults } from '../../actors/coordinator/groups/group-config.ts'
 import { longestOffsetsMs } from '../../config/agreed-retention.ts'
 import { Operation, ResourceType } from '../../protocol/domain/acl.ts'
 import { isInternal } from '../../protocol/domain/internal-topics.ts'
@@ -22,7 +21,7 @@ export function topicCatalog (current: () => Gateway | undefined): TopicCatalog 
     offsetsRetentionMs: () => {
       const metadata = current()?.metadata
       if (metadata?.ready !== true) return Infinity
-      return longestOffsetsMs(metadata.cluster.brokers) ?? groupConfigDefaults.offsetsRetentionMs
+      return longestOffsetsMs(metadata.cluster.brokers) ?? 0
     },
     featureLevel: () => current()?.metadata.cluster.featureLevel ?? 0,
     aclVersion: () => current()?.security?.tables.version ?? 0,

@@ -41,6 +41,7 @@ export const ruleNames = [
   'KeyBlocked',
   'UnreadMessagesExpiring',
   'UnfinishedMessagesDeleted',
+  'GroupsEvicted',
   'JobsWaiting',
   'DeadLetters',
   'JobsBuried',

@@ -231,6 +231,7 @@ const byName = {
   unrepairedSegments: gauge('unrepaired_segments', 'Segments that are known to be damaged, and are not repaired yet'),
   expiredRecords: counter('expired_records_total', 'Records deleted by retention'),
   expiredBytes: counter('expired_bytes_total', 'Bytes of log deleted by retention'),
+  evictedGroups: counter('evicted_groups_total', 'Idle consumer groups deleted to make room for others'),
   retentionPaused: gauge(
     'retention_paused_partitions',
     'Replicas that keep data beyond their retention, because no active controller confirms their settings'

@@ -108,7 +108,9 @@ export function clocksShapeOf (world: World): Shape {
     }
   const endless = { faults: [], afterMs: 1000 * random.next(), watchMs: briefWatchMs, clocks }
   // The general shape's workers would take the jobs that wait for their time.
-  const shape = { ...drawCluster(world, random, brokers, endless), pingMs: pick(100, 250, 250), jobs: undefined }
+  const drawn = { ...drawCluster(world, random, brokers, endless), pingMs: pick(100, 250, 250), jobs: undefined }
+  // Without a retention, no clock could expire offsets.
+  const shape = { ...drawn, config: { ...drawn.config, offsetsRetentionMs: 7 * 86_400_000 } }
   return isShared ? { ...shape, delays: undefined, transactions: undefined } : shape
 }
 

@@ -21,7 +21,12 @@ const timeoutMs = 90_000
 export async function openScene (t: Test) {
   const folder = await securityFolder(t)
   const logDir = await temporaryFolder(t)
-  const brokers = await openSecuredCluster(t, folder, { httpConsole: 'auto', monitorIntervalMs: 5000, logDir })
+  const brokers = await openSecuredCluster(t, folder, {
+    httpConsole: 'auto',
+    monitorIntervalMs: 5000,
+    logDir,
+    offsetsRetentionMs: 7 * 86_400_000
+  })
   const { address } = brokers.running.get(0)!
   const origin = `https://${address}`
   const connection = { brokers: address, timeout: timeoutMs, ...folder.login() }

@@ -39,7 +39,8 @@ function loadOf (week: number): keyof typeof batchesOf {
 
 /** Call it from the event loop: see `fromLoop`. @param weekCount  an even number of quarters of 13 weeks */
 export function liveYear (brokers: number, weekCount: number): Year {
-  const machines = new Machines(brokers, {})
+  // The workload abandons its groups, and is too small to fill a coordinator, which would evict them.
+  const machines = new Machines(brokers, { offsetsRetentionMs: weekMs })
   const workload = new Workload(machines)
   const collect = workload.leaveWaiting((weekCount + 0.25) * weekMs)
   const weeks: Week[] = []

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { assert } from '../../../base/assert.ts'
-import { stemOf, type StoredQuota } from '../../../protocol/domain/prefix-quota.ts'
+import { appliesTo, stemOf, type StoredQuota } from '../../../protocol/domain/prefix-quota.ts'
 import type { QuotaUse } from '../../common/quota-messages.ts'
 import type { GroupConfig } from './group-config.ts'
 import type { QuotaGrowth, Admission } from '../../common/state-memory.ts'
@@ -27,6 +27,15 @@ export class Usage {
     this.members += sign * by.members
   }
 }
+
+/** How many groups are too many for a limit, and which groups count towards it. */
+export interface Excess {
+  readonly amount: number
+  readonly counts: (groupId: string) => boolean
+}
+
+/** With more of its bytes in use, a coordinator is full. The rest lets the request that finds it so succeed. */
+const fullShare = 15 / 16
 
 interface SavedState {
   readonly usage: Readonly<Usage>
@@ -85,6 +94,20 @@ export class Budget {
       ? undefined
       : { kind: 'groups', name: groupId, usedOf: quota => this.#countUnder(quota), added: 1 }
     return this.#gate.refusal(this.bytes + shares.bytes, bytes, bytes <= routineMax && exists, groupId, quota)
+  }
+
+  /** Returns the first limit on the number of groups that has no room for this new one. */
+  excessFor (groupId: string): Excess | undefined {
+    for (const quota of this.#memory?.quotas?.().matching(groupId) ?? []) {
+      const amount = quota.limits.groups === undefined ? 0 : this.#countUnder(quota) + 1 - quota.limits.groups
+      if (amount > 0) return { amount, counts: other => appliesTo(quota, other) }
+    }
+    const amount = this.groups + 1 - this.config.groupsMax
+    return amount > 0 ? { amount, counts: () => true } : undefined
+  }
+
+  get excessBytes (): number {
+    return this.bytes - fullShare * this.config.bytesMax
   }
 
   measureQuotas (): QuotaUse[] {

@@ -55,6 +55,7 @@ export interface GroupConfig {
    * offsets or has begun, `offsetsRetentionMs` applies. Removal may take up to a minute longer.
    */
   readonly emptyRetentionMs: number
+  /** 0 if none is given. Offsets then stay until their group is evicted. */
   readonly offsetsRetentionMs: number
   /** The longest timeout that coordinators allow a transaction, `transaction.max_timeout_ms`. */
   readonly transactionTimeoutMsMax: number
@@ -83,7 +84,7 @@ export const groupConfigDefaults: GroupConfig = {
   committedPartitionsMax: 1_000_000,
   waitingMax: 10_000,
   emptyRetentionMs: 10 * 60_000,
-  offsetsRetentionMs: 7 * 24 * 60 * 60_000,
+  offsetsRetentionMs: 0,
   transactionTimeoutMsMax: 60 * 60_000
 }
 
@@ -92,8 +93,6 @@ export function groupConfig (config: BrokerConfig): Partial<GroupConfig> {
     sessionTimeoutMinMs: config.groupSessionMsMin,
     sessionTimeoutMaxMs: config.groupSessionMsMax,
     transactionTimeoutMsMax: config.transactionTimeoutMsMax,
-    offsetsRetentionMs: suspendsExpiry(config)
-      ? Infinity
-      : config.offsetsRetentionMs || groupConfigDefaults.offsetsRetentionMs
+    offsetsRetentionMs: suspendsExpiry(config) ? Infinity : config.offsetsRetentionMs || 0
   }
 }

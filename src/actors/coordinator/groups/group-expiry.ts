@@ -1,17 +1,22 @@
-/** Removes what no client needs any more: unused groups, old offsets, and the offsets of deleted topics. */
+/**
+ * Removes what no client needs any more: groups without offsets, and the offsets of deleted topics. Other offsets
+ * expire only if the brokers are given a retention. Otherwise they stay until their coordinator or quota needs room.
+ */
 import { assert } from '../../../base/assert.ts'
 import type { ActorId, TopicId } from '../../../base/ids.ts'
 import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
+import type { BusyKeys } from '../../../replication/replica/busy-keys.ts'
 import type { Decisions } from '../../../replication/replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Deadline, type Deadlines } from '../../../runtime/deadlines.ts'
 import type { AssignedGroups } from './assigned/assigned-groups.ts'
 import type { TopicCatalog } from './assigned/topic-index.ts'
+import type { Budget } from './budget.ts'
 import type { ClassicGroups } from './classic-groups.ts'
 import type { GroupConfig } from './group-config.ts'
-import type { GroupEntry } from './group-entry.ts'
-import type { GroupTable } from './group-table.ts'
-import type { CheckTopics, NameTopics } from './messages.ts'
+import type { GroupEntry, GroupGone } from './group-entry.ts'
+import type { GroupTable, TableGroup } from './group-table.ts'
+import type { CheckTopics, CommittedGroup, GroupRequest, NameTopics } from './messages.ts'
 import { OffsetExpiry } from './offset-expiry.ts'
 import type { TransactionOffsets } from './transaction-offsets.ts'
 
@@ -20,6 +25,8 @@ const expiryCheckMs = 60_000
 const expiredMax = 1000
 /** The part of the retention time after which offsets count as about to expire. */
 const warningShare = 0.75
+/** A group may be evicted once it has had no member and no commit for this long. */
+const evictableMs = 7 * 86_400_000
 
 type Removal = Extract<GroupEntry, { kind: 'gone' | 'offsets-expired' }>
 
@@ -36,12 +43,15 @@ export interface ExpiryReports {
   expiring(all: readonly ExpiringOffsets[]): void
   /** Called once the removal is committed. */
   expired(removed: ExpiringOffsets): void
+  evicted(groupId: string, topics: CommittedGroup['topics']): void
 }
 
 export interface GroupExpiryOptions extends Dates {
   readonly reports: ExpiryReports | undefined
   readonly table: GroupTable
   readonly decisions: Decisions<GroupEntry>
+  readonly busy: BusyKeys<GroupEntry, GroupRequest>
+  readonly budget: Budget
   readonly deadlines: Deadlines
   readonly config: GroupConfig
   readonly catalog: TopicCatalog
@@ -62,6 +72,9 @@ export class GroupExpiry {
   readonly #endangered = new Map<string, ExpiringOffsets>()
   /** The wall-clock time at which `followDate` last expired everything due, so that it does not repeat the work. */
   #followedMs = -1
+  /** The groups that could be evicted at the last search, the longest idle first. Each check discards them. */
+  #idle: GroupGone[] | undefined
+  #isEvicting = false
 
   constructor (options: GroupExpiryOptions) {
     const { table, classic, assigned } = options
@@ -93,17 +106,14 @@ export class GroupExpiry {
    * @returns false if the limit per check was reached, so that expired groups may remain
    */
   expire (out: Outbox, now: number): boolean {
-    const { table, classic, assigned, config, controller, deadlines, transactions, reports } = this.#options
+    const { table, config, controller, deadlines, transactions, reports } = this.#options
     const [since, emptySince] = [this.#retainedSince(now), this.#retainedSince(now, config.emptyRetentionMs)]
     const entries: Removal[] = []
-    for (const [id, { at, isEmpty, offsets, type, hasBegun }] of table.groups) {
-      // A share group that was created again would start at the end of the log, and skip its backlog.
-      if (type === 'share' || assigned.hasMembers(id)) continue
+    this.#idle = undefined
+    for (const [id, group] of table.groups) {
+      const { at, offsets, hasBegun } = group
       const isOver = at <= (offsets.isEmpty && !hasBegun ? emptySince : since)
-      if (
-        isOver && isEmpty && !classic.has(id) && !table.staged.has(id) &&
-        entries.push({ kind: 'gone', id, at }) === expiredMax
-      ) break
+      if (isOver && this.#isRemovable(id, group) && entries.push({ kind: 'gone', id, at }) === expiredMax) break
     }
     const isAll = entries.length < expiredMax
     if (isAll) {
@@ -120,6 +130,41 @@ export class GroupExpiry {
     deadlines.set(this.deadline, now + (isAll ? expiryCheckMs : 1000))
     this.#remove(entries, out)
     return isAll
+  }
+
+  /**
+   * Evicts idle groups if the coordinator is full, or if this group is new and a limit has no room for it.
+   * @returns whether the group's requests must wait for that
+   */
+  makeRoom (groupId: string, out: Outbox, now: number): boolean {
+    const { table, classic, budget, busy, reports } = this.#options
+    const excess = table.groups.has(groupId) || classic.has(groupId) ? undefined : budget.excessFor(groupId)
+    if ((excess === undefined && budget.excessBytes <= 0) || this.#isEvicting || this.#givenMs() > 0) return false
+    const entries: GroupGone[] = []
+    let left = excess?.amount ?? budget.excessBytes
+    for (const entry of this.#idle ??= this.#findIdle(now)) {
+      const { id, at } = entry
+      const group = table.groups.get(id)
+      if (group?.at !== at || id === groupId || !this.#isRemovable(id, group) || excess?.counts(id) === false) continue
+      entries.push(entry)
+      left -= excess === undefined ? group.bytes + group.offsets.bytes : 1
+      if (left <= 0) break
+    }
+    // An eviction after which the new group is still refused would help nobody.
+    if (entries.length === 0 || (excess !== undefined && left > 0)) return false
+    const evicted = entries.map(({ id }) => [id, table.groups.get(id)!.offsets.list()] as const)
+    this.#isEvicting = true
+    busy.decide(
+      groupId,
+      entries,
+      () => {
+        this.#isEvicting = false
+        for (const [id, topics] of evicted) if (!table.groups.has(id)) reports?.evicted(id, topics)
+      },
+      out,
+      now
+    )
+    return true
   }
 
   /**
@@ -155,7 +200,19 @@ export class GroupExpiry {
   checkInvariants (isSettled: boolean): void {
     const hasGroups = this.#options.table.groups.size > 0
     assert(hasGroups === (this.deadline.place >= 0), 'expiry is checked while there are groups')
-    assert(!isSettled || this.#removing === 0, 'a removal ends with its commit')
+    assert(!isSettled || (this.#removing === 0 && !this.#isEvicting), 'a removal ends with its commit')
+  }
+
+  /** A share group that was created again would start at the end of the log, and skip its backlog. */
+  #isRemovable (id: string, { type, isEmpty }: TableGroup): boolean {
+    const { table, classic, assigned } = this.#options
+    return type !== 'share' && isEmpty && !assigned.hasMembers(id) && !classic.has(id) && !table.staged.has(id)
+  }
+
+  #findIdle (now: number): GroupGone[] {
+    const since = this.#retainedSince(now, evictableMs)
+    return [...this.#options.table.groups].filter(([id, group]) => group.at < since && this.#isRemovable(id, group))
+      .sort(([, a], [, b]) => a.at - b.at).map(([id, { at }]) => ({ kind: 'gone', id, at }))
   }
 
   #expiring (groupId: string, unusedSince?: number): ExpiringOffsets[] {
@@ -185,8 +242,12 @@ export class GroupExpiry {
     return expiryMsOf(this.#options, now, retentionMs) - retentionMs
   }
 
-  /** The longest setting of any broker applies, so that a broker that lacks the setting deletes nothing early. */
   #offsetsRetentionMs (): number {
+    return this.#givenMs() || Infinity
+  }
+
+  /** The longest setting of any broker applies, so that a broker that lacks the setting deletes nothing early. */
+  #givenMs (): number {
     return Math.max(this.#options.config.offsetsRetentionMs, this.#options.catalog.offsetsRetentionMs())
   }
 }

@@ -17,7 +17,6 @@ import type { KafkaState } from './state.ts'
 export type Note = (text: string, subject?: string) => void
 
 const unlimited = String(2n ** 63n - 1n)
-const offsetsRetentionMinutes = 7 * 24 * 60
 /** The brokers' defaults that decide which messages a topic accepts and keeps. */
 const topicDefault = /^(log\.retention\.(?!check)|log\.(cleanup|message)\.|message\.max|min\.insync|compression\.type)/
 /** The other settings of brokers that clients notice. */
@@ -112,10 +111,4 @@ export function noteBrokerSettings (brokers: readonly Settings[], note: Note): v
       note("Kafka's brokers differ in these defaults, so each topic gets those of its first replica", name)
     }
   }
-  const minutes = Math.max(...valuesOf(brokers, 'offsets.retention.minutes').map(Number))
-  if (minutes <= offsetsRetentionMinutes) return
-  note(
-    "Kafka keeps the offsets of idle groups for longer than RingMQ's 7 days; " +
-      `set offsets.retention.minutes to ${minutes} in RingMQ's configuration`
-  )
 }

@@ -52,14 +52,13 @@ t.test('a topic of Kafka 3 accepts the same timestamps as before', async t => {
   t.strictSame(configOf({ [both]: '5', [before]: unlimited, [after]: '7' }), { [before]: '5', [after]: '7' })
 })
 
-t.test("the brokers' settings are printed, with their differences and a longer retention of offsets", async t => {
+t.test("the brokers' settings are printed, with their differences", async t => {
   warns(t, move(brokersWith({ 'offsets.retention.minutes': '10080', 'num.io.threads': '4' })))
   warns(
     t,
     move(brokersWith({ 'num.partitions': '6', 'log.retention.hours': '1' }, { 'offsets.retention.minutes': '86400' })),
     /: num.partitions=6, log.retention.hours=1$/,
-    /brokers differ.*: log.retention.hours$/,
-    /set offsets.retention.minutes to 86400/
+    /brokers differ.*: log.retention.hours$/
   )
 })
 
