@@ -14,6 +14,7 @@ import type { CheckpointThrottle } from './checkpoint-throttle.ts'
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/ids.ts'
 import type { Log } from '../../storage/log/log.ts'
+import { youngestMs } from '../../storage/log/segments/retention.ts'
 import type { Replica } from '../../replication/replica/replica.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Pending } from './pending/pending.ts'
@@ -24,6 +25,7 @@ import type { BatchCheck } from './writing/batch-check.ts'
 import type { Compaction } from './cleanup/compaction.ts'
 import type { Deletions } from './cleanup/deletions.ts'
 import type { PartitionConfig } from './messages.ts'
+import type { RecordsExpiry } from './share/messages.ts'
 import type { PartitionState } from './partition-state.ts'
 import type { TableMemory } from './table-memory.ts'
 import type { RetentionGuard } from './cleanup/retention-guard.ts'
@@ -390,6 +392,18 @@ export class Maintenance {
     this.#compaction.check(out, now)
     this.watchLog(out, now)
     return isCovered
+  }
+
+  /** Returns how long the unread records from this offset on are kept, or undefined if their age does not matter. */
+  expiryFrom (offset: number, now: number): RecordsExpiry | undefined {
+    const { retentionMs, retryGroup } = this.#options.limits()
+    if (retentionMs < 0 || retryGroup !== undefined) return undefined
+    const wallMs = this.#options.wallMs(now)
+    const segment = this.#replica.log.segments.findLast(({ base }) => base <= offset)
+    const writtenMs = segment?.writtenMs === undefined
+      ? Math.max(segment?.firstMs ?? 0, segment?.maxTimestamp ?? 0)
+      : youngestMs(segment, wallMs)
+    return { expiredMs: Math.max(0, Math.ceil(wallMs - retentionMs)), writtenMs: Math.floor(Math.min(writtenMs, wallMs)) }
   }
 
   get isRetentionPaused (): boolean {

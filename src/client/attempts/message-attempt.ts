@@ -1,5 +1,7 @@
 /** An attempt in a retrying consumer or a share consumer. */
+import { systemClock } from '../../base/clock.ts'
 import { programClock } from '../../base/host/program-time.ts'
+import { exactDuration } from '../../base/text/units.ts'
 import type { Duration } from '../arguments.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { RingMQError } from '../errors/error.ts'
@@ -42,14 +44,17 @@ export class MessageAttempt extends Attempt {
   over: AbortSignal | undefined
   readonly #rules: MessageRules
   readonly #postponements: number
+  readonly #expiresMs: number
   #topic = ''
   #timeout: RingMQError | undefined
   #dueMs: number | undefined
 
-  constructor (rules: MessageRules, postponements: number) {
+  /** @param expiresMs  the monotonic time from which retention may delete the message while it waits */
+  constructor (rules: MessageRules, postponements: number, expiresMs = Infinity) {
     super()
     this.#rules = rules
     this.#postponements = postponements
+    this.#expiresMs = expiresMs
   }
 
   /** The limit begins here, after the deserializers, or an outage of a registry would cause dead letters. */
@@ -111,6 +116,15 @@ export class MessageAttempt extends Attempt {
     const delayMs = this.#rules.runner.postponementMs(delay, this.#postponements)
     if (holdsKey(options)) {
       throw new RingMQError('INVALID_ARGUMENT', "only tasks have holdKey; use a share consumer with orderBy: 'key'")
+    }
+    const leftMs = this.#expiresMs - systemClock.monotonicMs()
+    if (delayMs > leftMs) {
+      const left = exactDuration(60_000 * Math.floor(Math.max(0, leftMs) / 60_000))
+      throw new RingMQError(
+        'INVALID_ARGUMENT',
+        `this message cannot be postponed by ${exactDuration(delayMs)}, because retention may delete it in ${left}; ` +
+          `raise retention.ms of topic ${this.#topic}`
+      )
     }
     if (this.hasReturned) warnOnce('postpone has no effect after its handler has ended; await the work that calls it')
     else this.#dueMs ??= programClock.monotonicMs() + delayMs

@@ -19,6 +19,8 @@ export interface Delivery {
   readonly lock: MessageLock
   readonly attempt: number
   readonly postponements: number
+  /** The monotonic time from which retention may delete the message, or Infinity. */
+  readonly expiresMs: number
   /** Whether consumers have repeatedly died while they held this message, so that it may be the cause. */
   readonly isSuspect: boolean
 }
@@ -51,7 +53,7 @@ export class ShareAttempts {
       const error = 'consumers crashed or lost their lock several times while they processed this message'
       return await this.#giveUp(delivery, this.#failure({ ...delivery, attempt: attempt - 1 }, error))
     }
-    const running = lock.attempt = new MessageAttempt(this.#options, delivery.postponements)
+    const running = lock.attempt = new MessageAttempt(this.#options, delivery.postponements, delivery.expiresMs)
     try {
       await handler(this.#original(delivery), running)
     } catch (error) {
@@ -86,7 +88,10 @@ export class ShareAttempts {
     const { runner, sendsBackOff } = this.#options
     const failure = this.#failure(delivery, error)
     const waitMs = await runner.nextWaitMs({ subject: failure.message, failures: delivery.attempt, error, signal })
-    if (waitMs === undefined) return await this.#giveUp(delivery, failure)
+    // A dead letter is kept, whereas retention would delete the message before its retry.
+    if (waitMs === undefined || systemClock.monotonicMs() + waitMs > delivery.expiresMs) {
+      return await this.#giveUp(delivery, failure)
+    }
     if (sendsBackOff) delivery.lock.waitMs = waitMs
     publishFailure({ ...failure, waitMs })
     return AcknowledgeType.release

@@ -8,6 +8,7 @@
  *
  * docs/internals/client.md explains what these steps guard against.
  */
+import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import { suspectExpiries } from '../../protocol/domain/share-suspects.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
@@ -81,7 +82,9 @@ export class ShareWork {
     this.#options = options
   }
 
-  add (partition: SharePartition, { records, acquiredRecords, maxSuspects }: Acquired, lease: Lease): void {
+  add (partition: SharePartition, acquired: Acquired, lease: Lease): void {
+    const { records, acquiredRecords, maxSuspects, expiredMs, writtenMs } = acquired
+    const receivedMs = systemClock.monotonicMs()
     const decoded = this.#decode(partition, records)
     for (const range of acquiredRecords) {
       const { firstOffset, lastOffset, deliveryCount, lapses, omittedLapses, wasPostponed, postponements } = range
@@ -98,7 +101,19 @@ export class ShareWork {
         if (record === undefined) this.#settle(lock, decoded ? AcknowledgeType.gap : AcknowledgeType.giveBack)
         else {
           const message = messageOf(partition, record)
-          const work = { message, lock, attempt, postponements, isSuspect, isRetry, maxSuspects, hungMs, omittedLapses }
+          const expiresMs = expiredMs > 0 ? receivedMs + Math.max(message.timestamp, writtenMs) - expiredMs : Infinity
+          const work = {
+            message,
+            lock,
+            attempt,
+            postponements,
+            expiresMs,
+            isSuspect,
+            isRetry,
+            maxSuspects,
+            hungMs,
+            omittedLapses
+          }
           this.#process(work, partition, lease)
         }
       }

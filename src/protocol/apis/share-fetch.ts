@@ -70,7 +70,11 @@ export const shareFetch = defineApi({
         /** RingMQ's own, sent only after `acknowledgesElsewhere`: how many unfinished offsets were deleted. */
         lostCount: int64().tagged(10001),
         /** RingMQ's own, sent only after `acknowledgesElsewhere`: where the leader cannot read its log. */
-        unreadableOffset: int64().or(-1).tagged(10002)
+        unreadableOffset: int64().or(-1).tagged(10002),
+        /** RingMQ's own, sent only after `acknowledgesElsewhere`: the date up to which records have expired, or 0. */
+        expiredMs: int64().tagged(10003),
+        /** RingMQ's own, sent with `expiredMs`: a record ages from this date or its timestamp, whichever is later. */
+        writtenMs: int64().tagged(10004)
       })
     }).or([]),
     nodeEndpoints,

@@ -12,6 +12,7 @@ await t.test('with a manual clock', async t => {
   await t.test('retryNow and advance end the waits of a share consumer', async t => {
     const stage = new Stage(t, broker.address)
     const [admin, group] = [stage.client.admin(), stage.name]
+    await admin.createTopic({ name: group, config: { 'retention.ms': '-1' } })
     await stage.send(['a1', 'b1', 'c1', 'a2', 'b2', 'c2'])
     const first = stage.start({}, (_, { postpone }) => postpone('30d'))
     await stage.saw('a1/1', 'b1/1', 'c1/1')
@@ -24,13 +25,42 @@ await t.test('with a manual clock', async t => {
     t.equal(await admin.retryNow(group, { key: '' }), 0)
     await stage.saw('a2/1', 'b2/1')
     t.notOk(stage.seen.includes('c2/1'))
-    await admin.alterTopic(group, { 'retention.ms': '-1' })
     await broker.clock.advance('30d')
     await stage.saw('c2/1')
     for (const choice of [{}, { key: null }, { key: 'a', all: true }, { offset: 0 }, { all: true, topics: [] }]) {
       await t.rejects(admin.retryNow(group, choice as never), { code: 'INVALID_ARGUMENT' })
     }
     await t.rejects(admin.retryNow('unknown', { all: true }), { code: 'GROUP_ID_NOT_FOUND' })
+  })
+
+  await t.test('a wait that retention would cut short is refused, or ends in a dead letter', async t => {
+    const stage = new Stage(t, broker.address)
+    await stage.send(['a1', 'b1', 'c1'])
+    await broker.clock.advance('5d')
+    stage.start({ backOff: '3d' }, async ({ key }, { postpone }) => {
+      if (String(key) === 'c') throw new Error('no')
+      await postpone(String(key) === 'a' ? '1d' : '3d')
+    })
+    await until(async () => (await stage.deadLetters()).length === 2)
+    const letters = Object.fromEntries((await stage.deadLetters()).map(({ value, error }) => [value, error]))
+    t.match(letters, { b1: /cannot be postponed by 3d.*raise retention\.ms/, c1: /no/ })
+  })
+
+  await t.test('retention spares dead letters and unread retries', async t => {
+    const stage = new Stage(t, broker.address)
+    const [admin, retries] = [stage.client.admin(), `${stage.name}.${stage.name}.retry`]
+    const countOf = async (topic: string) =>
+      (await Array.fromAsync(stage.client.reader({ topic, until: 'end' }))).length
+    await stage.send(['a1', 'b1'])
+    const first = stage.start({ retries: 0 }, () => Promise.reject(new Error('no')))
+    await until(async () => (await stage.deadLetters()).length === 2)
+    await first.close()
+    await stage.client.deadLetters({ group: stage.name, topic: stage.name }).redrive({ key: 'a' })
+    await broker.clock.advance('8d')
+    t.same([await countOf(stage.name), await countOf(retries), (await stage.deadLetters()).length], [0, 1, 1])
+    await admin.resetOffsets(stage.name, { topic: retries, to: 'latest' })
+    await broker.clock.advance('1m')
+    t.equal(await countOf(retries), 0, 'a retry that was read expires')
   })
 
   await t.test("a retrying consumer's back-off counts from the real date, which the clock has passed", async t => {

@@ -9,9 +9,11 @@ import {
   optional,
   reply,
   request,
+  struct,
   text
 } from '../../../runtime/declared-codec.ts'
 import type {
+  RecordsExpiry,
   ShareAcknowledge,
   ShareAcknowledged,
   ShareAcquire,
@@ -54,6 +56,7 @@ export const shareCodecs = [
     retryCount: optional(int32),
     lostCount: float64,
     unreadableOffset: optional(float64),
+    expiry: optional(struct<RecordsExpiry>({ expiredMs: float64, writtenMs: float64 })),
     records: bytes
   })
 ]

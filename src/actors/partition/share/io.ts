@@ -6,6 +6,7 @@ import type { Log, ReadPlan } from '../../../storage/log/log.ts'
 import type { ReadDone } from '../../../storage/log/reading/segment-reading.ts'
 import type { Replica } from '../../../replication/replica/replica.ts'
 import type { ShareMemory } from './memory.ts'
+import type { RecordsExpiry } from './messages.ts'
 
 export interface ShareReplica
   extends
@@ -58,4 +59,5 @@ export interface ShareIo extends ShareServices {
   readonly leaders: ActorId
   /** Whether no locks may be granted, because the leader is about to change. */
   readonly isDraining: () => boolean
+  readonly expiryFrom: (offset: number, now: number) => RecordsExpiry | undefined
 }

@@ -104,6 +104,17 @@ export interface ShareAcquire extends MemberRequest<ShareAcquired> {
   readonly handlers?: number | undefined
 }
 
+/**
+ * Tells how long retention keeps the records of a reply at least: for `max(timestamp, writtenMs) - expiredMs`. Both are
+ * dates of the leader's clock.
+ */
+export interface RecordsExpiry {
+  /** The date up to which records have expired by now. */
+  readonly expiredMs: number
+  /** None of the records counts as older than this, whatever its timestamp. */
+  readonly writtenMs: number
+}
+
 export interface ShareAcquired extends Reply {
   readonly kind: 'share-acquired'
   readonly errorCode: number
@@ -122,6 +133,8 @@ export interface ShareAcquired extends Reply {
   readonly lostCount: number
   /** Where the leader cannot read its log. One member is told every few seconds. */
   readonly unreadableOffset?: number | undefined
+  /** Undefined if the records do not expire by age. */
+  readonly expiry?: RecordsExpiry | undefined
   /** Whole record batches. The bytes are borrowed, and valid only inside `receive`. */
   readonly records: Uint8Array
 }

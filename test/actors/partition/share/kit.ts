@@ -157,7 +157,7 @@ export class Leader {
     const { replica, visible, memory } = this
     const isDraining = (): boolean => this.isDraining
     const clock = { dueMs: () => this.now + this.dateOffsetMs, unconfirmedJump: () => this.hasClockJump || undefined }
-    this.io = { clock, replica, visible, memory, events, read, isDraining } as unknown as ShareIo
+    this.io = { clock, replica, visible, memory, events, read, isDraining, expiryFrom: () => {} } as unknown as ShareIo
     this.groups = new ShareGroups(this.io)
   }
 

@@ -1,5 +1,5 @@
 /** Holds the records that one ShareFetch has acquired until they are sent, and gives back those that will not be. */
-import type { OffsetRanges, ShareAcquired } from '../../../../actors/partition/share/messages.ts'
+import type { OffsetRanges, RecordsExpiry, ShareAcquired } from '../../../../actors/partition/share/messages.ts'
 import type { TopicId } from '../../../../base/ids.ts'
 import { metrics } from '../../../../runtime/metrics/metrics.ts'
 import { topicMetrics } from '../../../../runtime/metrics/topic-metrics.ts'
@@ -15,7 +15,7 @@ const responseBytesMax = 8 * 1024 * 1024
 /** The response size while the thread's read memory is exhausted, for example by clients that do not read. */
 const scarceBytesMax = 16 * 1024
 
-interface RecordFields {
+interface RecordFields extends Partial<RecordsExpiry> {
   readonly records: Uint8Array
   readonly maxSuspects: number
   readonly acquiredRecords: ReadonlyArray<{
@@ -40,7 +40,7 @@ export class AcquiredRecords {
   readonly #context: RequestContext
   readonly #held = new Map<
     PartitionResult,
-    Pick<ShareAcquired, 'ranges' | 'lapses' | 'postponements' | 'suspectsMax'> & { readonly lease: ReadLease }
+    Pick<ShareAcquired, 'ranges' | 'lapses' | 'postponements' | 'suspectsMax' | 'expiry'> & { readonly lease: ReadLease }
   >()
   /** Whether the client itself keeps suspects apart from other records, as the SDK does. */
   readonly #knowsSuspects: boolean
@@ -69,7 +69,7 @@ export class AcquiredRecords {
   /** Keeps a partition's records, or gives them back and returns false if they do not fit. */
   add (
     partition: PartitionResult,
-    { records, ranges, lapses, postponements, suspectsMax = 0 }: ShareAcquired
+    { records, ranges, lapses, postponements, suspectsMax = 0, expiry }: ShareAcquired
   ): boolean {
     this.#recordBytes = Math.max(this.#recordBytes, Math.ceil(records.length / countOf(ranges)))
     this.#session.recordBytes = this.#recordBytes
@@ -84,7 +84,7 @@ export class AcquiredRecords {
       return false
     }
     this.#bytes += records.length
-    this.#held.set(partition, { lease, ranges, lapses, postponements, suspectsMax })
+    this.#held.set(partition, { lease, ranges, lapses, postponements, suspectsMax, expiry })
     return true
   }
 
@@ -121,7 +121,8 @@ export class AcquiredRecords {
         postponements: count
       })
     }
-    return { records: bytes, acquiredRecords, maxSuspects: this.#knowsSuspects ? suspectsMax : -1 }
+    const maxSuspects = this.#knowsSuspects ? suspectsMax : -1
+    return { records: bytes, acquiredRecords, maxSuspects, ...withExpiries && held.expiry }
   }
 
   summarize (partition: PartitionResult, key: string): DeliveredRecords {
