@@ -72,7 +72,9 @@ const groupSections = (): string[] =>
   Array.from(groupSettingDefinitions, ([name, { fallback, doc, expected }]) => {
     const ordered = groupSettingDefault({ ...ownDefaultsMark, 'ringmq.share.order': 'key' }, name)
     const ofKafka = groupSettingDefault({}, name)
-    const unless = groupSettingDefault({ 'ringmq.share.order': 'key' }, name) === ofKafka ? '' : ', unless it is ordered'
+    const unless = groupSettingDefault({ 'ringmq.share.order': 'key' }, name) === ofKafka
+      ? ''
+      : ', unless it is ordered'
     return section(headingOf(name), doc, {
       Default: code(fallback) + (ordered === fallback ? '' : `, or \`${ordered}\` if the group is ordered by key`),
       'In a group that was imported, or is older than 0.8.0': ofKafka === fallback ? undefined : code(ofKafka) + unless,

@@ -313,14 +313,15 @@ groups:
           summary: A schedule is due, but its owner was deleted or lacks a right
           description: '"ringmq security status" shows which. Restore the right, or set, pause or delete the schedule.'
       - alert: RingMQGroupLagRising
-        expr: max by (job, consumergroup) (ringmq_consumergroup_lag_sum) > max by (job, consumergroup)
-          (ringmq_consumergroup_lag_sum offset 5m) and max by (job, consumergroup) (ringmq_consumergroup_lag_seconds) >
-          60 and max by (job, consumergroup) (ringmq_consumergroup_idle_seconds) < 86400
+        expr: (max by (job, consumergroup) (ringmq_consumergroup_lag_sum) > max by (job, consumergroup)
+          (ringmq_consumergroup_lag_sum offset 5m) or max by (job, consumergroup) (ringmq_consumergroup_stalled) == 1)
+          and max by (job, consumergroup) (ringmq_consumergroup_lag_seconds) > 60 and max by (job, consumergroup)
+          (ringmq_consumergroup_idle_seconds) < 86400
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: The lag of a consumer group that was active within 24 h keeps rising, and exceeds 60 s
+          summary: The lag of a consumer group that was active within 24 h keeps rising or is not being read, and exceeds 60 s
           description: The consumers are gone, stuck or too slow. Check them, or add more. Delete a group that is not needed.
       - alert: RingMQRetriesWaiting
         expr: max by (job, consumergroup) (ringmq_consumergroup_waiting_retries) > 100
@@ -338,14 +339,31 @@ groups:
         annotations:
           summary: A key of a share group is blocked at offset {{ $value | printf "%.0f" }}
           description: '"ringmq group keys" shows the key. Fix its handler, or skip the message with "ringmq group skip".'
+      - alert: RingMQUnreadMessagesExpiring
+        expr: max by (job, consumergroup) (ringmq_consumergroup_lag_retention_ratio) > 0.5
+        labels:
+          severity: warning
+        annotations:
+          summary: A message that a group has not finished has reached 50 % of its topic's retention
+          description: Start or repair the group's consumers, or raise the topic's retention.ms. Delete a group that is not needed.
       - alert: RingMQUnfinishedMessagesDeleted
         expr: max by (job, consumergroup) (ringmq_consumergroup_lost_offsets) > 0
         labels:
           severity: critical
         annotations:
-          summary: A share group has found in the last 15 minutes that messages were deleted before it finished them
-          description: The line "share group has lost records" in the leader's log names the partition. Raise the topic's
-            retention, repair what holds the group up, and send the messages again.
+          summary: Messages were deleted before a group had finished them
+          description: Raise the topic's retention, repair what holds the group up, and send the messages again. Delete a group
+            that is not needed. For a share group, the leader's log has the line "share group has lost records".
+      - alert: RingMQGroupsEvicted
+        expr: (increase(ringmq_evicted_groups_total[1h]) or idelta(ringmq_evicted_groups_total[5m])) > 0 or
+          (ringmq_evicted_groups_total > 0 unless ringmq_evicted_groups_total offset 1h) and on (job, instance)
+          (ringmq_build_info offset 1h or process_uptime_seconds < 3600)
+        labels:
+          severity: warning
+        annotations:
+          summary: A full coordinator or quota has deleted idle consumer groups within the last hour
+          description: The line "an idle group was evicted" in the broker's log has their offsets. Delete the groups that are not
+            needed, raise the quota, or stop the client that adds groups.
       - alert: RingMQJobsWaiting
         expr: max by (job, tube) (ringmq_tube_oldest_ready_seconds > 300 and ringmq_tube_paused == 0 unless ringmq_tube_limited
           == 1)

@@ -403,7 +403,10 @@ export class Maintenance {
     const writtenMs = segment?.writtenMs === undefined
       ? Math.max(segment?.firstMs ?? 0, segment?.maxTimestamp ?? 0)
       : youngestMs(segment, wallMs)
-    return { expiredMs: Math.max(0, Math.ceil(wallMs - retentionMs)), writtenMs: Math.floor(Math.min(writtenMs, wallMs)) }
+    return {
+      expiredMs: Math.max(0, Math.ceil(wallMs - retentionMs)),
+      writtenMs: Math.floor(Math.min(writtenMs, wallMs))
+    }
   }
 
   get isRetentionPaused (): boolean {

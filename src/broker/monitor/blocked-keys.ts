@@ -118,7 +118,8 @@ export class KeyWatchdog {
       availableOffset,
       start,
       stuckOffset: Math.min(...heads.filter(head => this.#isStuck(head)).map(({ offset }) => offset)),
-      blockage: cause && { topic, partition, offset: cause.offset, ageMs: cause.ageMs, effect: isAlone ? 'message' : cause.effect }
+      blockage: cause &&
+        { topic, partition, offset: cause.offset, ageMs: cause.ageMs, effect: isAlone ? 'message' : cause.effect }
     }
   }
 

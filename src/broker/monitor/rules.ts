@@ -514,7 +514,8 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       severity: 'warning',
       resource: 'group',
       reporter: 'leader',
-      condition: `A message of a share group has failed or held up its key for ${span(config.alertsKeyBlockedMs / 1000)}, ` +
+      condition:
+        `A message of a share group has failed or held up its key for ${span(config.alertsKeyBlockedMs / 1000)}, ` +
         'or a full window holds up all other keys',
       remedy: '"ringmq group keys" shows the key. Fix its handler, or skip the message with "ringmq group skip".',
       forMs: 0,
@@ -527,7 +528,9 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       severity: 'warning',
       resource: 'group',
       reporter: 'leader',
-      condition: `A message that a group has not finished has reached ${100 * expiringRatio} % of its topic's retention`,
+      condition: `A message that a group has not finished has reached ${
+        100 * expiringRatio
+      } % of its topic's retention`,
       remedy: "Start or repair the group's consumers, or raise the topic's retention.ms. Delete a group that is not " +
         'needed.',
       forMs: 0,
@@ -552,7 +555,8 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       ...own,
       severity: 'warning',
       condition: 'A full coordinator or quota has deleted idle consumer groups within the last hour',
-      remedy: `The line "an idle group was evicted" in the broker's log has their offsets. Delete the groups that are ` +
+      remedy:
+        `The line "an idle group was evicted" in the broker's log has their offsets. Delete the groups that are ` +
         'not needed, raise the quota, or stop the client that adds groups.',
       forMs: 0,
       windowMs: hourMs,

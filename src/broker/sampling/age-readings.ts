@@ -15,7 +15,9 @@ const askingMsMax = 500
 
 /** Returns a clock whose monotonic time also moves with a test's manual clock, because retention follows that. */
 export const ageingClock = (clock: Clock & { readonly isManual?: boolean }): Clock =>
-  clock.isManual === true ? { wallMs: () => clock.wallMs(), monotonicMs: () => clock.monotonicMs() + clock.wallMs() } : clock
+  clock.isManual === true
+    ? { wallMs: () => clock.wallMs(), monotonicMs: () => clock.monotonicMs() + clock.wallMs() }
+    : clock
 
 /** Returns the means to ask during one reading of the offsets. Its time begins with the first question. */
 export function askingLeaders (gateway: Gateway, clock: Clock, config: BrokerConfig): AskLog {

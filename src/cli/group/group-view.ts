@@ -71,7 +71,10 @@ export function groupAsText (
         'if the topic was created again, stop the consumers and reset the offsets'
     )
   }
-  const lost = partitions.reduce((sum, { committed, start }) => sum + Math.max(0, (start ?? 0) - (committed ?? Infinity)), 0)
+  const lost = partitions.reduce(
+    (sum, { committed, start }) => sum + Math.max(0, (start ?? 0) - (committed ?? Infinity)),
+    0
+  )
   if (lost > 0) lines.push(`deleted before the group had finished them: up to ${plural(lost, 'message')}`)
   if (omitted > 0) {
     lines.push(

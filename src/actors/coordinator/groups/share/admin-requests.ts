@@ -104,7 +104,9 @@ export class GroupAdminRequests {
     const { groupId } = request
     const group = groups.get(groupId)
     if (request.kind === 'describe-group-settings') {
-      const [coming] = group?.type === 'share' ? [] : settings.entriesAtCreation(groupId, this.#io.catalog.featureLevel())
+      const [coming] = group?.type === 'share'
+        ? []
+        : settings.entriesAtCreation(groupId, this.#io.catalog.featureLevel())
       return { kind: 'group-settings-described', correlation, values: coming?.values ?? settings.valuesOf(groupId) }
     }
     const topics = group?.type === 'share' ? shares.progress(groupId, group.offsets) : []

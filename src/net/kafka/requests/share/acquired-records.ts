@@ -40,7 +40,9 @@ export class AcquiredRecords {
   readonly #context: RequestContext
   readonly #held = new Map<
     PartitionResult,
-    Pick<ShareAcquired, 'ranges' | 'lapses' | 'postponements' | 'suspectsMax' | 'expiry'> & { readonly lease: ReadLease }
+    Pick<ShareAcquired, 'ranges' | 'lapses' | 'postponements' | 'suspectsMax' | 'expiry'> & {
+      readonly lease: ReadLease
+    }
   >()
   /** Whether the client itself keeps suspects apart from other records, as the SDK does. */
   readonly #knowsSuspects: boolean
