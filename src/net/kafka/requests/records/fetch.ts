@@ -80,7 +80,8 @@ const none: readonly never[] = []
 const keyOf = ({ name, topicId }: FetchTopic): string => name || topicId
 const isDownloading = (part: FetchPart): boolean => part.isDownloading
 const hasResult = (part: FetchPart): boolean => part.plan !== null || part.isUrgent
-const isUnreadable = (part: FetchPart): boolean => part.errorCode === ErrorCode.KAFKA_STORAGE_ERROR
+const isUnreadable = ({ errorCode }: FetchPart): boolean =>
+  errorCode === ErrorCode.KAFKA_STORAGE_ERROR || errorCode === ErrorCode.CORRUPT_MESSAGE
 /** An archived partition offers nothing for later, because only being asked keeps its downloads going. */
 const offeredBytes = ({ plan, askedBytesMax }: FetchPart): number =>
   plan === null || plan.isCold === true ? 0 : Math.min(plan.memory?.length ?? plan.bytes, askedBytesMax)
