@@ -7,6 +7,7 @@ import { checkThreadStart } from '../../src/broker/main/check-thread-start.ts'
 import { type Broker, type BrokerOptions, RingMQ } from '../../src/index.ts'
 import { listConnections } from '../../src/protocol/apis/list-connections.ts'
 import { ffiProblem } from '../../src/runtime/linux/ffi.ts'
+import { startRingmq } from '../cli/kit.ts'
 import { LineClient } from '../net/beanstalk/line-client.ts'
 import { securityFolder } from '../security/kit.ts'
 import { freePort } from '../support/ports.ts'
@@ -98,6 +99,17 @@ t.test('the broker stops while a client waits for a thread', needsFfi, async t =
   const socket = connect(jobsPort, '127.0.0.1').on('error', () => {}).resume()
   await once(socket, 'connect')
   await t.resolves(Promise.all([broker.close(), new Promise(resolve => socket.once('close', resolve))]))
+})
+
+t.test('a stop just after a thread has started logs no error about its listeners', needsFfi, async t => {
+  const jobsPort = await freePort()
+  const flags = ['--threads', '2', '--thread-placement', 'packed', '--bind-port', '0', '--jobs-port', `${jobsPort}`]
+  const broker = startRingmq(['broker', ...flags, '--data-dir', await temporaryFolder(t)])
+  await broker.until(/consume demo.*\n/)
+  connect(jobsPort, '127.0.0.1').on('error', () => {}).resume()
+  while (!broker.stderr().includes('a further thread has started')) await once(broker.child.stderr!, 'data')
+  t.equal(await broker.end('SIGTERM'), 0)
+  t.notMatch(broker.stderr(), /"level":"error"|crashed/)
 })
 
 t.test('memory is short when a thread is wanted: it does not start, but a lost one is replaced', async t => {
