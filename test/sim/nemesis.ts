@@ -3,6 +3,7 @@ import type { Battlefield, FaultKind } from './faults/fault-kind.ts'
 import type { SimBroker } from './sim-broker.ts'
 import type { World } from './world.ts'
 import { compactionFaults } from './faults/compaction-faults.ts'
+import { damageFaults } from './faults/damage-faults.ts'
 import { dateFaults } from './faults/date-faults.ts'
 import { groupFaults } from './faults/group-faults.ts'
 import { machineFaults } from './faults/machine-faults.ts'
@@ -16,7 +17,7 @@ export const faultKinds: readonly FaultKind[] = [...machineFaults, ...networkFau
 
 /** @throws Error  there is no fault of that name */
 export function faultKindOf (name: string): FaultKind {
-  const kinds = [...faultKinds, ...compactionFaults, ...dateFaults, ...groupFaults, ...storeFaults, ...threadFaults]
+  const kinds = [faultKinds, compactionFaults, damageFaults, dateFaults, groupFaults, storeFaults, threadFaults].flat()
   const kind = kinds.find(kind => kind.name === name)
   if (kind === undefined) throw new Error(`there is no fault ${name}`)
   return kind

@@ -55,6 +55,7 @@ import type { ActorSpec, Placer, ThreadContext } from '../../src/runtime/program
 import type { Scheduler } from '../../src/runtime/actors/scheduler.ts'
 import { SecurityFiles } from '../../src/security/security-files.ts'
 import { FaultyDisk } from '../storage/disk/faulty-disk.ts'
+import { batchesIn } from '../trials/damage/batches.ts'
 import type { AccessFault, Bucket } from './archive/bucket.ts'
 import { BrokerClock } from './broker-clock.ts'
 import type { Accept, ClientNetwork, ServerSocket } from './client-network.ts'
@@ -285,6 +286,17 @@ export class SimBroker {
       await disk.syncFolder(topics)
     }
     remove().finally(() => this.#adopt(disk)).catch(() => {})
+  }
+
+  /** Flips a high bit of one byte in the last batch of a partition, while it does not run. */
+  flipLastBatch (folder: string, at: number): void {
+    const { disk } = this
+    const isSegment = (path: string): boolean => path.includes(`/${folder}/`) && path.endsWith('.log')
+    const batches = [...disk.sizes.keys()].filter(isSegment).sort()
+      .flatMap(path => batchesIn(Buffer.from(disk.peek(path))).map(({ position }) => ({ path, position })))
+    const { path, position } = batches.at(-1)!
+    disk.decay(path, position + at, 64)
+    this.#world.note('bit-flipped', this.number, () => `${path} at ${position + at}`)
   }
 
   get freeBytes (): number {

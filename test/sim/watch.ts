@@ -26,7 +26,7 @@ import { invariants } from './invariants.ts'
 import { type Invariant, type Listeners, listenersOf } from './invariant.ts'
 import type { Nemesis } from './nemesis.ts'
 import { describeStep, type Step } from './pending-view.ts'
-import type { SimBroker } from './sim-broker.ts'
+import { SimBroker } from './sim-broker.ts'
 import type { Shape } from './swarm.ts'
 import { watchPending } from './watch-pending.ts'
 import { ResponseWatch } from './watch-responses.ts'
@@ -305,6 +305,12 @@ export class Watch {
       watch.#lost(this, path)
       await removeFolder.call(this, path)
     }
+    const { flipLastBatch } = SimBroker.prototype
+    SimBroker.prototype.flipLastBatch = function (folder, at) {
+      // The replica may have to give up that batch, or its whole log.
+      watch.#lost(this.disk, folder)
+      flipLastBatch.call(this, folder, at)
+    }
     const { forget, save } = HardStateStore.prototype
     const openStore = HardStateStore.open
     const brokerOf = new WeakMap<HardStateStore, number>()
@@ -366,6 +372,7 @@ export class Watch {
       restorePending()
       Mailbox.prototype.push = push
       Object.assign(FaultyDisk.prototype, { rename, removeFolder })
+      SimBroker.prototype.flipLastBatch = flipLastBatch
       Log.open = open
       SegmentRebuilds.prototype.swap = swap
       Raft.prototype.resume = resume
