@@ -32,7 +32,7 @@ const held = { job: 'reserved', isWork: true } as const
 /** The name of a topic, and of a share group that has yet to finish its first message. */
 const skipped = `${blue}-skipped`
 const schedule = { every: '3650d' }
-const right = { principal: 'User:rare', operation: 'Read', resourceType: 'Topic', resourceName: blue }
+const right = { principal: 'User:granted', operation: 'Read', resourceType: 'Topic', resourceName: blue }
 
 const details: Readonly<Record<string, Details>> = {
   'POST /topics/:topic/messages': work,
@@ -71,7 +71,7 @@ const details: Readonly<Record<string, Details>> = {
   'PUT /topics/:topic/partitions/:partition/leader': { body: { broker: 99 } },
   'PUT /users/:name': { body: { password: sharedPassword, disconnect: false } },
   'POST /acls': { body: { acls: [right] } },
-  'DELETE /acls': { query: 'principal=User:rare' },
+  'DELETE /acls': { query: 'principal=User:granted' },
   'GET /acls/explain': { query: String(new URLSearchParams(right)), owner: 'cluster' },
   'PATCH /quotas': { body: { entity: { user: 'rare' }, values: { producer_byte_rate: 1 }, force: true } },
   'GET /prefix-quotas': { owner: 'nobody' },
