@@ -38,6 +38,6 @@ t.test('transactions cross the chunks of a topic that only --tier makes tiered',
   await using reader = sdk.reader({ topic, from: { time: new Date(timestamp + 1) } })
   t.equal((await reader[Symbol.asyncIterator]().next()).value!.offset, 4, 'a search by time finds its chunk')
   await sdk.admin().alterTopic(topic, { 'retention.bytes': '150000' })
-  await until(() => objectsIn(join(url, '..', id, 'archive')).length === 2)
+  await until(() => objectsIn(join(url, '..', id, 'archive')).every(({ end }) => end > 7))
   t.same(wordsOf(await read(sdk)), [...'def'], 'imported extents expire like others')
 })
