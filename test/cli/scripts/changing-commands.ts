@@ -10,14 +10,18 @@ export interface Row {
   readonly code: number
 }
 
-/** These change nothing, or only topics and brokers of their own. The flags of `broker` are settings. */
+/**
+ * These change nothing, or only topics and brokers of their own, or a folder that they name. The flags of `broker` are
+ * settings.
+ */
 export const otherCommands = listed(`
   broker, config check, config show, cluster status, top, alerts list, alerts rules, backup list, backup verify,
   backup compare, topic list, topic describe, list-topics, describe-topic, group list, group describe, group keys,
   group settings, delay query, delay list, delay stats, delay why, jobs wait, jobs stats, jobs peek, jobs search,
   schedule list, schedule show, dlq list, dlq show, transactions list, transactions describe, half list, ordered list,
   ordered describe, security status, whoami, user list, acl list, acl why, quota list, quota use, profile list,
-  bench produce, bench consume, bench latency, bench jobs, bench capacity, bench scaling, log inspect, completion`)
+  bench produce, bench consume, bench latency, bench jobs, bench capacity, bench scaling, log inspect, log give-up,
+  completion`)
 
 /** Flags that the lines leave out. Those of the connection are settings, and the others only encode or decode. */
 export const otherFlags = listed(`

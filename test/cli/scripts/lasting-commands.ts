@@ -56,4 +56,4 @@ export const workingCommands = listed(`
   bench consume, bench latency, bench jobs --jobs-port PORT`)
 
 /** These talk to no other broker, and have tests of their own. Those of `bench` are in ../bench. */
-export const standaloneCommands = listed('broker, log inspect, bench capacity, bench scaling')
+export const standaloneCommands = listed('broker, log inspect, log give-up, bench capacity, bench scaling')
