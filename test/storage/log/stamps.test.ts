@@ -61,13 +61,21 @@ t.test('a wrong term or offset below the checkpoint is damage, which other repli
   }
 })
 
-t.test('a wrong term or offset above the checkpoint ends the log of a replica, which then does not vote', async t => {
-  for (const [batch, at, mask] of [[3, termAt, 64], [2, termAt, 64], [3, termAt, 2], [3, offsetAt, 64]] as const) {
+t.test('a wrong offset or a descending term above the checkpoint is damage, so nothing is cut off', async t => {
+  for (const [batch, at, mask] of [[2, termAt, 64], [3, termAt, 2], [2, offsetAt, 64], [3, offsetAt, 64]] as const) {
     const disk = await killed([1, 2], [3, 3])
     disk.decay(`${segment}.log`, batch * batchBytes + at, mask)
-    t.same(await open(disk, false, 3), 'damaged')
-    t.same(await open(disk, true, 3), { end: batch, lastTerm: batch, hasLogLoss: true }, `batch ${batch}, byte ${at}`)
+    for (const hasOthers of [false, true]) {
+      t.same(await open(disk, hasOthers, 3), 'damaged', `batch ${batch}, byte ${at}`)
+    }
   }
+})
+
+t.test('too high a term in the last batch ends the log of a replica, which then does not vote', async t => {
+  const disk = await killed([1, 2], [3, 3])
+  disk.decay(`${segment}.log`, 3 * batchBytes + termAt, 64)
+  t.same(await open(disk, false, 3), 'damaged')
+  t.same(await open(disk, true, 3), { end: 3, lastTerm: 3, hasLogLoss: true })
 })
 
 t.test('a follower that has appended before it saved the term has no damage', async t => {

@@ -411,7 +411,7 @@ async function recoverSegment (
   let fromPosition = segment.size
   let fromOffset = segment.index!.floorOffset(Infinity as Offset)
   const proof = proofDistance(checkpoint)
-  const scanFrom = async (offset: Offset): Promise<ScanResult> =>
+  const scanFrom = async (offset: Offset): Promise<Scanned> =>
     await scanRest(options, segment, offset, { toPosition: fileSize, proofDistance: proof }, known)
   let result = await scanFrom(fromOffset)
   if (fromPosition > 0 && result.endPosition === fromPosition) {
@@ -433,7 +433,7 @@ async function recoverSegment (
   }
   // A follower may append before it has saved a new term, so it ends its log here, and does not vote until it has
   // caught up. An only replica saves its term first. An operator accepts its loss by deleting the checkpoint.
-  const isCut = result.isMisstamped === true && options.hasOthers === true
+  const isCut = result.mayBeUnsaved === true && options.hasOthers === true
   if (result.isMisstamped === true && !isCut && checkpoint !== undefined) fail('a batch has a wrong offset or term')
   if (result.batchAfterFault && !isCut) fail('invalid bytes are followed by a valid batch')
   const tearable = proof === Infinity && trusted !== undefined && base >= trusted.segmentBase
@@ -451,6 +451,11 @@ async function recoverSegment (
   }
 }
 
+interface Scanned extends ScanResult {
+  /** Whether the scan ends only because a term is above the saved one, which need not be damage. */
+  readonly mayBeUnsaved?: boolean
+}
+
 /** Scans the segment from its present size on, where the batch at `fromOffset` must begin. */
 async function scanRest (
   options: RecoveryOptions,
@@ -458,7 +463,7 @@ async function scanRest (
   fromOffset: Offset,
   range: Pick<ScanRequest, 'toPosition' | 'proofDistance'>,
   { epochs, listedEnd, listedMax }: KnownTerms
-): Promise<ScanResult> {
+): Promise<Scanned> {
   const request: ScanRequest = {
     ...range,
     path: segmentPath(options.directory, segment.base, 'log'),
@@ -473,5 +478,6 @@ async function scanRest (
   const lastTerm = result.terms.at(-1)?.term ?? listedMax
   if (lastTerm <= listedMax) return result
   const termMax = Math.max(listedMax, await options.savedTerm?.(lastTerm) ?? Infinity)
-  return lastTerm <= termMax ? result : await options.scan({ ...request, termMax })
+  if (lastTerm <= termMax) return result
+  return { ...await options.scan({ ...request, termMax }), mayBeUnsaved: result.isMisstamped !== true }
 }
