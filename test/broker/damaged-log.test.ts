@@ -310,6 +310,15 @@ for (const flush of ['always', 'os'] as const) {
   })
 }
 
+t.test('the reason for an earlier verdict, which version 0.7.0 does not remove, does not change a later one', async t => {
+  const markers = (await damagedLog(members(1, 2, 3))).logs.markers('a', 0)
+  for (const verdict of ['givenUp', 'diverged', 'discarded'] as const) {
+    await markers.writeVerdict(verdict)
+    t.equal(await markers.readVerdict(), verdict)
+    await markers.removeVerdict()
+  }
+})
+
 t.test('a replica that has lost its snapshots does not go back to the first voters of its group', async t => {
   const disk = new FaultyDisk()
   const logs = logsOn(disk)

@@ -103,6 +103,10 @@ export class LogLossMarkers {
 
   /** Durably records what the next opening must do with the log. */
   async writeVerdict (verdict: Verdict): Promise<void> {
+    // A crash, or a return to version 0.7.0, can leave the reason for an earlier verdict behind.
+    if (!await this.has('astray') && !await this.has('surely')) {
+      for (const reason of ['diverged', 'givenUp'] as const) await this.#disk.remove(this.#path(reason))
+    }
     if (verdict !== 'discarded') await this.#create(this.#path(verdict))
     await this.#create(this.#path('astray'))
   }

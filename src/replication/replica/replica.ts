@@ -533,6 +533,8 @@ export class Replica {
     const { log, state } = this
     const { handover, lostEnd } = this.#options
     const known = Math.max(term, log.lastTerm) as Term
+    // If the log is lost later, the saved term must cover all that this replica has acknowledged.
+    if (known > term) this.#votes.save({ term: known, vote: noMember }, this.#out)
     this.#durableEnd = log.durableEndOffset
     const alone = this.electsItself
     // If its saved vote may be lost, the replica waits before it votes again, unless the group is new (term 0).
