@@ -400,8 +400,10 @@ export class Maintenance {
     if (retentionMs < 0 || retryGroup !== undefined) return undefined
     const wallMs = this.#options.wallMs(now)
     const segment = this.#replica.log.segments.findLast(({ base }) => base <= offset)
-    const writtenMs = segment?.writtenMs === undefined
-      ? Math.max(segment?.firstMs ?? 0, segment?.maxTimestamp ?? 0)
+    const writtenMs = segment === undefined
+      ? this.#options.state.archive?.known.rows.find(({ end }) => end > offset)?.newestMs ?? 0
+      : segment.writtenMs === undefined
+      ? Math.max(segment.firstMs, segment.maxTimestamp ?? 0)
       : youngestMs(segment, wallMs)
     return {
       expiredMs: Math.max(0, Math.ceil(wallMs - retentionMs)),

@@ -36,6 +36,8 @@ export interface Excess {
 
 /** With more of its bytes in use, a coordinator is full. The rest lets the request that finds it so succeed. */
 const fullShare = 15 / 16
+/** The share while a replica's broker is short of memory. All coordinators together could fill a small one. */
+const shortShare = 1 / 16
 
 interface SavedState {
   readonly usage: Readonly<Usage>
@@ -107,7 +109,7 @@ export class Budget {
   }
 
   get excessBytes (): number {
-    return this.bytes - fullShare * this.config.bytesMax
+    return this.bytes - (this.isMemoryShort ? shortShare : fullShare) * this.config.bytesMax
   }
 
   measureQuotas (): QuotaUse[] {

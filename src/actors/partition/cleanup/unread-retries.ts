@@ -54,7 +54,7 @@ export class UnreadRetries {
     this.#askedAtMs = wallMs
   }
 
-  /** Returns whether the reply belongs to {@link check}. A group without any offsets has nothing to wait for. */
+  /** Returns whether the reply belongs to {@link check}. A group that was evicted or has expired has read nothing. */
   onReply (reply: CommittedListed | Undeliverable): boolean {
     if (reply.correlation !== this.#correlation) return false
     this.#correlation = undefined
@@ -62,7 +62,7 @@ export class UnreadRetries {
     const { topicId, partition, replica: { highWatermark } } = this.#options
     const [group] = reply.groups
     const offset = group?.topics.find(({ id }) => id === topicId)?.offsets.find(([index]) => index === partition)?.[1]
-    this.#readEnd = group === undefined ? highWatermark : Math.max(0, Math.min(offset ?? 0, highWatermark))
+    this.#readEnd = Math.max(0, Math.min(offset ?? 0, highWatermark))
     return true
   }
 }

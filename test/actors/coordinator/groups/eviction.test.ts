@@ -13,14 +13,16 @@ function open (config: Partial<GroupConfig>, ...quotas: StoredQuota[]) {
   const evicted: string[] = []
   const index = new QuotaIndex({ version: 1, quotas })
   const expiryReports = { expiring: () => {}, expired: () => {}, evicted: (id: string) => evicted.push(id) }
-  const kit = new LogKit(config, { expiryReports, stateMemory: { ...unlimitedMemory, quotas: () => index } })
+  const memory = { isShort: false }
+  const stateMemory = { ...unlimitedMemory, quotas: () => index, isShortAnywhere: () => memory.isShort }
+  const kit = new LogKit(config, { expiryReports, stateMemory })
   /** Lets each group commit, and then as many days pass. */
   const use = (days: number, ...groupIds: string[]): void => {
     for (const groupId of groupIds) kit.commit({ groupId })
     kit.now += days * dayMs
     kit.advance(0)
   }
-  return { kit, evicted, use }
+  return { kit, evicted, memory, use }
 }
 
 t.test('a group keeps its offsets for a year, while there is room', async t => {
@@ -56,6 +58,16 @@ t.test('a coordinator that runs out of bytes evicts for the growth of another gr
   for (let partition = 0; partition < 1000 && evicted.length === 0; partition++) {
     if (kit.commit({ partition }) !== NONE) return t.fail('a commit was refused')
   }
+  t.same(evicted, ['idle'])
+})
+
+t.test('a coordinator evicts long before it is full, while memory is short', async t => {
+  const { evicted, memory, use } = open({ bytesMax: 8000 })
+  use(8, 'idle', 'g')
+  use(0, 'g')
+  t.same(evicted, [])
+  memory.isShort = true
+  use(0, 'g')
   t.same(evicted, ['idle'])
 })
 
