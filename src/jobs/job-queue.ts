@@ -578,7 +578,10 @@ export class JobQueue {
     this.#core.workers.wake()
   }
 
-  /** Returns the limits of a topic, with `per` and `keyPer` in milliseconds. @throws RingMQError  NOT_SUPPORTED */
+  /**
+   * Returns the limits of a topic. `per` and `keyPer` are milliseconds, or a text such as `'500ms'` below a second.
+   * @throws RingMQError  NOT_SUPPORTED
+   */
   async limits (topic: string): Promise<Limits> {
     checkedTopic(topic)
     return limitsOf(await this.#core.use('limits', storage => storage.limits(topic), reads.setting(topic)))

@@ -160,7 +160,7 @@ t.test('workers without a task complete, fail, report and cancel', async t => {
 t.test('waiting workers get their jobs when a limit admits them', async t => {
   await using queue = await new JobQueue().start()
   await queue.setLimits('rated', { rate: 1, per: '20ms' })
-  t.strictSame(await queue.limits('rated'), { rate: 1, per: 20 })
+  t.strictSame(await queue.limits('rated'), { rate: 1, per: '20ms' })
   await queue.setLimits('single', { concurrency: 1 })
   await queue.putBatch(['rated', 'rated', 'rated', 'single', 'single'].map(topic => ({ topic, body: '', ttr: '1h' })))
   const rated = await Promise.all([1, 2, 3].map(async () => (await queue.reserve('rated'))!))

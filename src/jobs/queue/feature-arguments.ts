@@ -166,11 +166,13 @@ function checkedPeriod (name: string, per: Duration | undefined): number {
   return perMs
 }
 
+const periodOf = (ms: number): Duration => ms < 1000 ? `${ms}ms` : ms
+
 /** Returns the limits in the form that `setLimits` takes. */
 export const limitsOf = ({ perMs, burst, isStrict, keyPerMs, ...limits }: StoredLimits): Limits => ({
   ...limits,
-  ...perMs !== undefined && { per: perMs, ...isStrict !== true && { burst } },
-  ...keyPerMs !== undefined && { keyPer: keyPerMs }
+  ...perMs !== undefined && { per: periodOf(perMs), ...isStrict !== true && { burst } },
+  ...keyPerMs !== undefined && { keyPer: periodOf(keyPerMs) }
 })
 
 /** @throws RingMQError  INVALID_ARGUMENT; MESSAGE_TOO_LARGE */
