@@ -102,6 +102,8 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
     async () => ({ '4f1c22ab-0-17': `${prefix}-0-${(await prepare(client, [half('shop/1')])).baseOffset}` })
   ],
   [/^dlq /, async () => {
+    // The examples name no group, so only one may have dead letters.
+    await run('topic delete orders.mailers.dlq')
     const deadLetters = sdk.deadLetters({ group: 'billing', topic: 'orders', retry: { maxRetries: 0 } })
     await deadLetters.handleFailedMessage(
       { topic: 'orders', partition: 0, offset: 0, value: 'hello' },

@@ -10,7 +10,7 @@ import { examples } from './help-examples.ts'
 import { type Output, runHere } from './in-process.ts'
 import { ringmq } from './kit.ts'
 
-const folder = t.testdir({ 'shop.password': 'one\n', 'billing.password': 'two\n' })
+const folder = t.testdir({ 'shop.password': 'one\n', 'billing.password': 'two\n', 'new.password': 'four\n' })
 process.chdir(folder)
 useVariables(t, { XDG_CONFIG_HOME: folder, RINGMQ_PROFILE: 'security/profile.yaml', NEW_PASSWORD: 'three' })
 const port = await freePort()

@@ -15,7 +15,7 @@ t.test('starts, serves, stops at SIGTERM, and finds everything again', async t =
   const banner = await first.until(/consume demo.*\n/)
   t.match(
     banner,
-    /^RingMQ \d+\.\d+\.\d+ is ready on 127\.0\.0\.1:\d+\n {2}data +\S+data\n {2}flush +os\n {2}threads +1\n/
+    /^RingMQ \d+\.\d+\.\d+ is ready on 127\.0\.0\.1:\d+\n {2}data +\S+data \(new\)\n {2}flush +os\n {2}threads +1\n/
   )
   t.match(
     await ringmq(['produce', '--topic', 'kept', '--message', 'safe', '--count', '3', '--broker', address(banner)]),
