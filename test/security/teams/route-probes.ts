@@ -47,7 +47,7 @@ const details: Readonly<Record<string, Details>> = {
   'POST /groups/:group/read': { ...work, body: { topic: blue } },
   'PUT /groups/:group/offsets': { body: { offsets: [{ topic: blue, partition: 0, offset: 0 }] } },
   'POST /groups/:group/retry': { body: { topic: skipped, all: true } },
-  'POST /groups/:group/skip': { body: { topic: skipped, partition: 0, offset: 0 } },
+  'POST /groups/:group/skip': { body: { topic: skipped, partition: 0, offset: 0, deadLetter: false } },
   'POST /groups/:group/reset': { body: { to: 'latest', topic: blue } },
   'PATCH /topics/:topic/delayed/:id': { body: { delay: '2h' } },
   'GET /tubes/:tube/search': { query: 'text=sec' },

@@ -220,8 +220,9 @@ export const skipMessage = endpoint({
   method: 'POST',
   path: '/groups/:group/skip',
   summary: 'Skip the message that blocks a key in a share group',
-  description: 'The message first becomes a dead letter. If it is finished or not the first ' +
-    'of its key, nothing changes, and the status is 409.',
+  description: 'The message first becomes a dead letter. Creating a missing dead-letter topic needs the role ' +
+    '`retrying-consumer`. If the message is finished or not the first of its key, nothing changes, and the status ' +
+    'is 409.',
   right: 'Read on the group and the topic, and Write on the dead-letter topic',
   params: ofGroup,
   body: v.strictObject({
