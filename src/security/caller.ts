@@ -1,8 +1,8 @@
 /** Identifies a client for authorization, quotas and the audit log. */
 import type { SaslMechanism } from './sasl/mechanisms.ts'
-import { anonymousPrincipal } from './sasl/user-names.ts'
+import { anonymousPrincipal } from '../protocol/domain/user-names.ts'
 
-export * from './sasl/user-names.ts'
+export * from '../protocol/domain/user-names.ts'
 
 /**
  * How a client got its principal: by SASL (HTTP Basic counts as PLAIN, and Bearer as OAUTHBEARER), by its certificate,

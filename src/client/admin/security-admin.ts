@@ -12,7 +12,7 @@ import { describeClientQuotas } from '../../protocol/apis/describe-client-quotas
 import { describeUserScramCredentials } from '../../protocol/apis/describe-user-scram-credentials.ts'
 import { type ScramMechanism, scramMechanisms } from '../../security/sasl/mechanisms.ts'
 import { iterationsMax, iterationsMin, randomSalt, saltPassword } from '../../security/sasl/scram-keys.ts'
-import { principalOf, userNameProblem } from '../../security/sasl/user-names.ts'
+import { principalOf, userNameProblem } from '../../protocol/domain/user-names.ts'
 import { requireKnownOptions, requireObject } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { isRetriable, retrying } from '../deadlines.ts'

@@ -21,7 +21,8 @@ async function open (t: Test, outcomes: Array<typeof done | 'end'>, timeoutMs = 
     if (usual !== undefined) return { ...usual, brokers: [1, 2].map(nodeId => ({ nodeId, ...address })) }
     const next = outcomes[requests.push(request) - 1] ?? outcomes.at(-1)!
     if (next === 'end') return next
-    const entries = [{ ...next, name, user: name, topicId, partitions: [{ ...next, index: 0, lowWatermark: 1 }] }]
+    const partitions = [{ ...next, index: 0, lowWatermark: 1 }]
+    const entries = [{ ...next, name, user: name, topicId, partitions, matchingAcls: [] }]
     return { ...next, topics: entries, results: entries, silences: [] }
   })
   const client = new RingMQ({ brokers: `${address.host}:${address.port}`, timeout: timeoutMs })
@@ -55,12 +56,16 @@ t.test('partitions that an earlier attempt may have added are no error', async t
   await t.rejects(admin.addPartitions(name, 1), { code: 'INVALID_PARTITIONS' })
 })
 
-for (const call of ['deleteUser', 'deleteSilence'] as const) {
-  t.test(`${call} finds nothing only if no earlier attempt can have deleted it`, async t => {
-    await t.resolves((await open(t, [inDoubt, notFound])).admin[call](name))
-    await t.rejects((await open(t, [refused, notFound])).admin[call](name), { code: 'RESOURCE_NOT_FOUND' })
-  })
-}
+t.test('deleteSilence finds nothing only if no earlier attempt can have deleted it', async t => {
+  await t.resolves((await open(t, [inDoubt, notFound])).admin.deleteSilence(name))
+  await t.rejects((await open(t, [refused, notFound])).admin.deleteSilence(name), { code: 'RESOURCE_NOT_FOUND' })
+})
+
+t.test('deleteUser repeats each step, and misses no credential that an earlier attempt may have deleted', async t => {
+  const [listing, grants, credentials] = [[done], [inDoubt, done], [inDoubt, notFound]]
+  await t.resolves((await open(t, [...listing, ...grants, ...credentials])).admin.deleteUser(name))
+  await t.rejects((await open(t, listing)).admin.deleteUser('other'), { code: 'RESOURCE_NOT_FOUND' })
+})
 
 t.test('a deletion of records outlasts its leader', async t => {
   const { admin } = await open(t, ['end', 'end', done])

@@ -275,7 +275,7 @@ export const securityCases = (connect: (user: string, password: string) => RingM
     asAdmin(async (admin, name) => (await admin.listPrefixQuotas()).filter(quota => quota.name === name))
   ),
   'Admin.setQuotas': steps(
-    admin(user => [{ user }, { producer_byte_rate: 1e6 }]),
+    admin(user => [{ user }, { producer_byte_rate: 1e6 }, { force: true }]),
     asAdmin(async (admin, user) => (await admin.listQuotas()).filter(({ entity }) => entity.user === user))
   )
 })
