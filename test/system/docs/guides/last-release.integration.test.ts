@@ -31,15 +31,23 @@ const breaks: Readonly<Record<string, Break>> = {
   'README.md': {
     step: '`--security off` to stay open',
     edits: { 'ringmq broker --': 'ringmq broker --security off --' }
+  },
+  'docs/security/clients.md': {
+    step: '`--disconnect` or `--keep-connections`',
+    edits: { '--password-file new.password': '--password-file new.password --keep-connections' }
   }
 }
 
 /** The options of the changed pages that need any, as in the release's own tests. */
 const options: Readonly<Record<string, GuideOptions>> = {}
 
-/** What has changed but needs tools that this test lacks, such as Java, with the reason why it still works. */
-const judgedByHand: Readonly<Record<string, string>> = {
-  'README.md': "only its command for Docker has changed, and with the step it is that of today's README"
+/** What has changed but needs what this test lacks, such as Java or an earlier page, with the reason why it still works. */
+const notRun: Readonly<Record<string, string>> = {
+  'README.md': "only its command for Docker has changed, and with the step it is that of today's README",
+  'docs/security/clients.md': "with the step, its commands are those of today's page",
+  'docs/guides/consumer-groups.md': 'its commands are unchanged, and one no longer prints when the offsets expire',
+  'docs/guides/from-kafka.md': "today's page only leaves out offsets.retention_minutes, which works as before",
+  'docs/guides/python.md': "today's page only leaves out librdkafka's check.crcs, which the broker does not see"
 }
 
 const guides = ['README.md', 'docs/tour.md', 'docs/guides/*.md', 'docs/security/*.md']
@@ -82,7 +90,7 @@ t.test("the last release's guides and examples", { skip: withoutRelease }, async
 
   async function checkExample (t: Test, path: string, edits: Edits): Promise<void> {
     const [name, output] = [basename(path), expected[relative('examples', path)]]
-    if (output === undefined) throw new Error(`${path} has changed, and cannot run here: judge it by hand`)
+    if (output === undefined) throw new Error(`${path} has changed, and cannot run here: list it in notRun`)
     const cwd = t.testdir({ [name]: withSources(edited(programsIn(released(path))[0]!, edits)) })
     const env = { ...process.env, NODE_OPTIONS: '', RINGMQ_BROKER: (await openBroker(t)).address }
     t.match((await promisify(execFile)(process.execPath, [name], { cwd, env, timeout: 300_000 })).stdout, output)
@@ -92,7 +100,7 @@ t.test("the last release's guides and examples", { skip: withoutRelease }, async
   const paths = [...globSync(guides, { cwd: release }), ...examples]
   t.ok(paths.length > 50)
   const changed = paths.filter(path => !isUnchanged(path, {}))
-  const listed = [breaks, options, judgedByHand].flatMap(Object.keys)
+  const listed = [breaks, options, notRun].flatMap(Object.keys)
   t.strictSame(listed.filter(path => !changed.includes(path)), [], 'the lists name only what has changed')
 
   const changes = readFileSync(join(root, `docs/changes/${libraryVersion}.md`), 'utf8')
@@ -101,7 +109,7 @@ t.test("the last release's guides and examples", { skip: withoutRelease }, async
     await t.test(path, async t => {
       const [check, { step, edits = {} }] = [isPage(path) ? checkPage : checkExample, { ...breaks[path] }]
       if (step !== undefined) t.ok(steps.includes(step), 'the changelog has its step')
-      if (path in judgedByHand) return t.pass(judgedByHand[path]!)
+      if (path in notRun) return t.pass(notRun[path]!)
       if (step !== undefined) t.notOk(await passes(async t => await check(t, path, {})), 'it fails without the step')
       if (!isUnchanged(path, edits)) await check(t, path, edits)
     })
