@@ -533,10 +533,10 @@ export class Replica {
     const { log, state } = this
     const { handover, lostEnd } = this.#options
     const known = Math.max(term, log.lastTerm) as Term
-    // If the log is lost later, the saved term must cover all that this replica has acknowledged.
-    if (known > term) this.#votes.save({ term: known, vote: noMember }, this.#out)
     this.#durableEnd = log.durableEndOffset
     const alone = this.electsItself
+    // If the log is lost later, the saved term must cover all that was acknowledged. An only voter saves its next one.
+    if (known > term && !alone) this.#votes.save({ term: known, vote: noMember }, this.#out)
     // If its saved vote may be lost, the replica waits before it votes again, unless the group is new (term 0).
     const logLoss = this.#options.logLoss ?? (isUnsure && known > 0 ? 'maybe' : undefined)
     const raft = this.#raft = new Raft({
