@@ -68,7 +68,7 @@ export async function startSecuredKafka (
   })
   try {
     await using client = new RingMQ({ brokers: `127.0.0.1:${plainPort}`, timeout: '2m' })
-    for (const [name, password] of passwords) await client.admin().setUser(name, { password })
+    for (const [name, password] of passwords) await client.admin().setUser(name, { password, disconnect: false })
     // The node applies the new credentials a moment after its controller has confirmed them.
     const isApplied = async (): Promise<boolean> =>
       (await client.admin().listUsers()).filter(({ credentials }) => credentials.length === 2).length >=
