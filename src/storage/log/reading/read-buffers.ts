@@ -23,8 +23,15 @@ export const unpooledLease = (bytes: Uint8Array, passed?: Passed): ReadLease => 
 
 export interface ReadBuffer {
   readonly bytes: Uint8Array<ArrayBuffer>
+  /** A view of `bytes`, so that a read needs no new one for its checksums. */
+  readonly view: DataView
   /** The index of the buffer's size class; -1 if it is not pooled and is left to the garbage collector. */
   readonly sizeClass: number
+}
+
+function newBuffer (size: number, sizeClass: number): ReadBuffer {
+  const bytes = new Uint8Array(size)
+  return { bytes, view: new DataView(bytes.buffer), sizeClass }
 }
 
 class Lease implements ReadLease {
@@ -74,10 +81,10 @@ export class ReadBuffers {
     const bytesMax = this.#bytesMax()
     if (this.#bytes + size > bytesMax) this.dropFree(this.#bytes + size - bytesMax)
     if (this.#bytes + size > bytesMax) {
-      return { bytes: new Uint8Array(exactly ? wanted : Math.min(wanted, smallBytes)), sizeClass: -1 }
+      return newBuffer(exactly ? wanted : Math.min(wanted, smallBytes), -1)
     }
     this.#bytes += size
-    return { bytes: new Uint8Array(size), sizeClass }
+    return newBuffer(size, sizeClass)
   }
 
   lease (buffer: ReadBuffer, start: number, end: number): ReadLease {

@@ -158,7 +158,7 @@ export class Reading {
   /** Finds the requested whole batches in the bytes that were read. */
   #handle (count: number): void {
     const { offset, endOffset } = this.#plan
-    const bytes = this.#buffer!.bytes
+    const { bytes, view } = this.#buffer!
     let at = 0
     let size = 0
     for (;; at += size) {
@@ -206,7 +206,6 @@ export class Reading {
       const wanted = this.#buffer!.sizeClass < 0 ? size : Math.max(size, this.#maxBytes)
       return this.#again(at, Math.min(wanted, this.#end - this.#position - at), true)
     }
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
     if (!this.#isIntact(bytes, at, count, view)) return this.#finishDamaged(nextOffsetOf(bytes, at))
     const start = at
     let end = at
