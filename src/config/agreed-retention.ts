@@ -62,14 +62,9 @@ export function longestRetention (brokers: ReadonlyArray<BrokerRetention | undef
   }
 }
 
-/** What a broker without `offsets.retention_minutes` counts as, beside one that has it. */
-const usualOffsetsMs = 7 * 86_400_000
-
-/** Returns the longest retention of offsets, or undefined if no broker has one. */
-export function longestOffsetsMs (brokers: readonly Retaining[]): number | undefined {
-  if (brokers.every(({ offsetsRetentionMs }) => offsetsRetentionMs === undefined)) return undefined
-  return Math.max(...brokers.map(({ offsetsRetentionMs = usualOffsetsMs }) => offsetsRetentionMs))
-}
+/** Returns the longest retention of offsets, or -1 if any broker has none. */
+export const longestOffsetsMs = (brokers: readonly Retaining[]): number =>
+  brokers.map(({ offsetsRetentionMs = -1 }) => offsetsRetentionMs).reduce(longer, 0)
 
 /** Returns the longest values among the brokers that have registered any. */
 export function longestRegistered (brokers: readonly Retaining[]): Retaining {
@@ -78,7 +73,7 @@ export function longestRegistered (brokers: readonly Retaining[]): Retaining {
   const offsetsRetentionMs = longestOffsetsMs(known)
   return {
     ...retentions.length > 0 && { retention: longestRetention(retentions) },
-    ...offsetsRetentionMs !== undefined && { offsetsRetentionMs }
+    ...offsetsRetentionMs > 0 && { offsetsRetentionMs }
   }
 }
 

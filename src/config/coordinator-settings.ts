@@ -2,7 +2,7 @@
  * The settings of the group and transaction coordinators. Their keys resemble Kafka's, because the error messages
  * of Kafka clients tell the user to change these settings by their Kafka names.
  */
-import { duration, orEmpty, setting, type Values } from './setting.ts'
+import { duration, orEmpty, orUnlimited, setting, type Values } from './setting.ts'
 
 export const coordinatorSettings = {
   // Kafka's default is 15 minutes, but Flink's exactly-once sink asks for an hour unless it is told otherwise.
@@ -30,9 +30,10 @@ export const coordinatorSettings = {
   offsetsRetentionMs: setting(
     'offsets.retention_minutes',
     '',
-    orEmpty(duration(60_000, 'm')),
-    'Time for which a consumer group without members keeps its offsets. The longest value of any broker applies, and ' +
-      "stays if the setting is left out later. Files may also use Kafka's `offsets.retention.minutes`",
+    orEmpty(orUnlimited(duration(60_000, 'm'))),
+    'Time for which a consumer group without members keeps its offsets, once every broker has been given one. The ' +
+      "longest applies, and stays if the setting is left out later. Files may also use Kafka's " +
+      '`offsets.retention.minutes`',
     { alias: 'offsets.retention.minutes' }
   )
 } as const

@@ -13,7 +13,10 @@ import type { ControllerOptions } from './options.ts'
 
 const defaultNames = { retentionMs: 'log.retention.ms', retentionBytes: 'log.retention.bytes' } as const
 
-type Options = Pick<ControllerOptions, 'entries' | 'registration' | 'lacksRetention' | 'nodeId' | 'member' | 'founders'>
+type Options = Pick<
+  ControllerOptions,
+  'entries' | 'registration' | 'lacksRetention' | 'endsOffsetsRetention' | 'nodeId' | 'member' | 'founders'
+>
 
 export class KeptRetention {
   readonly #options: Options
@@ -39,12 +42,14 @@ export class KeptRetention {
 
   /** Call it when the registrations may have changed. Returns whether the defaults of topics have changed. */
   update (): boolean {
-    const { entries, registration, lacksRetention = [], member } = this.#options
+    const { entries, registration, lacksRetention = [], endsOffsetsRetention = false, member } = this.#options
     if (registration.retention === undefined) return false
     const kept = longestRegistered(this.#registered())
     const own = { ...registration.retention }
     for (const limit of lacksRetention) own[limit] = (kept.retention ?? own)[limit]
-    const offsetsRetentionMs = registration.offsetsRetentionMs ?? kept.offsetsRetentionMs
+    const offsetsRetentionMs = endsOffsetsRetention
+      ? undefined
+      : registration.offsetsRetentionMs ?? kept.offsetsRetentionMs
     this.registration = { ...registration, retention: own, offsetsRetentionMs }
 
     const others = [...entries.machine.state.brokers.values()].filter(broker => broker.member !== member)

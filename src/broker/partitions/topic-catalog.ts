@@ -21,7 +21,7 @@ export function topicCatalog (current: () => Gateway | undefined): TopicCatalog 
     offsetsRetentionMs: () => {
       const metadata = current()?.metadata
       if (metadata?.ready !== true) return Infinity
-      return longestOffsetsMs(metadata.cluster.brokers) ?? 0
+      return longestOffsetsMs(metadata.cluster.brokers)
     },
     featureLevel: () => current()?.metadata.cluster.featureLevel ?? 0,
     aclVersion: () => current()?.security?.tables.version ?? 0,

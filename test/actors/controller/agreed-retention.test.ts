@@ -96,7 +96,7 @@ t.test('the defaults are lowered on one broker after another, and then raised on
 t.test('all brokers restart without their settings, and are then given shorter ones', async t => {
   const { cluster, restart, settings } = open(broker(short), {})
   const offsets = () => longestOffsetsMs(cluster.node(1).image!.brokers)
-  t.equal(offsets(), undefined)
+  for (const id of [1, 2]) restart(id, { ...broker(short), offsetsRetentionMs: dayMs })
   restart(3, { ...broker(long), offsetsRetentionMs: 30 * dayMs })
   for (const id of [3, 2, 1]) restart(id)
   t.has([settings(), offsets()], [long, 30 * dayMs])
@@ -117,8 +117,22 @@ t.test('the only broker with a setting is removed', async t => {
   t.has(settings(), long)
 })
 
-t.test('one broker has a short retention of offsets, and the others have none', async t => {
-  t.equal(longestOffsetsMs([{ offsetsRetentionMs: 60_000 }, {}]), 7 * dayMs)
+t.test('offsets expire once every broker has been given a retention, and until one ends it', async t => {
+  const { cluster, restart } = open(broker(short), {})
+  const offsets = () => longestOffsetsMs(cluster.node(1).image!.brokers)
+  const given = { ...broker(short), offsetsRetentionMs: dayMs }
+  restart(3, given)
+  for (const id of [1, 2]) restart(id)
+  t.equal(offsets(), -1, "the others do not adopt one broker's setting")
+  for (const id of [1, 2]) restart(id, given)
+  restart(3)
+  t.equal(offsets(), dayMs)
+  cluster.node(2).endsOffsetsRetention = true
+  restart(2, broker(short))
+  t.equal(offsets(), -1)
+  cluster.node(2).endsOffsetsRetention = false
+  restart(2)
+  t.equal(offsets(), -1, 'that is kept too')
 })
 
 t.test('a broker without settings joins: it takes those of the cluster, also if they are shorter', async t => {

@@ -78,6 +78,7 @@ export class BrokerNode {
   usedBytes = 0
   change: Parameters<typeof registration>[1]
   lacksRetention: NonNullable<ControllerOptions['lacksRetention']> = []
+  endsOffsetsRetention = false
   /** Whether its data folder was created at this start. */
   isFresh = false
   /** Those that it knows of when it looks for the others, besides its peers: `discovery.endpoints`. */
@@ -144,6 +145,7 @@ export class BrokerNode {
       member,
       registration: registration(this.id, this.change),
       lacksRetention: this.lacksRetention,
+      endsOffsetsRetention: this.endsOffsetsRetention,
       founders: cluster.founders,
       knownPeers: cluster.founders,
       isFresh: this.isFresh,

@@ -43,7 +43,7 @@ export interface BrokerRegistration {
   readonly features: FeatureRange
   /** Any Kafka listeners besides `default`. */
   readonly listeners?: readonly AdvertisedListener[] | undefined
-  /** Its `offsets.retention_minutes`, or the one that it keeps. Omitted if it has neither. */
+  /** Its `offsets.retention_minutes`, or the one that it keeps. Omitted if its offsets do not expire. */
   readonly offsetsRetentionMs?: number | undefined
   /** A request to join lacks it, and so do the registrations of single brokers up to 0.7.0. */
   readonly retention?: BrokerRetention | undefined

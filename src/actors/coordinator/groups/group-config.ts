@@ -55,7 +55,7 @@ export interface GroupConfig {
    * offsets or has begun, `offsetsRetentionMs` applies. Removal may take up to a minute longer.
    */
   readonly emptyRetentionMs: number
-  /** 0 if none is given. Offsets then stay until their group is evicted. */
+  /** 0 if none is given, and -1 if offsets stay until their group is evicted, whatever other brokers are given. */
   readonly offsetsRetentionMs: number
   /** The longest timeout that coordinators allow a transaction, `transaction.max_timeout_ms`. */
   readonly transactionTimeoutMsMax: number

@@ -1,6 +1,6 @@
 /**
  * Removes what no client needs any more: groups without offsets, and the offsets of deleted topics. Other offsets
- * expire only if the brokers are given a retention. Otherwise they stay until their coordinator or quota needs room.
+ * expire only if all brokers have a retention. Otherwise they stay until their coordinator or quota needs room.
  */
 import { assert } from '../../../base/assert.ts'
 import type { ActorId, TopicId } from '../../../base/ids.ts'
@@ -246,8 +246,9 @@ export class GroupExpiry {
     return this.#givenMs() || Infinity
   }
 
-  /** The longest setting of any broker applies, so that a broker that lacks the setting deletes nothing early. */
+  /** Returns the longest retention of any broker, 0 if one has none, or Infinity while no group may be removed. */
   #givenMs (): number {
-    return Math.max(this.#options.config.offsetsRetentionMs, this.#options.catalog.offsetsRetentionMs())
+    const both = [this.#options.config.offsetsRetentionMs, this.#options.catalog.offsetsRetentionMs()]
+    return both.includes(-1) && !both.includes(Infinity) ? 0 : Math.max(...both)
   }
 }

@@ -84,6 +84,14 @@ t.test('a commit that is under way keeps its group from being evicted', async t 
   t.same([evicted, kit.committed(), kit.committed('new')], [[], ['t-0=6'], []])
 })
 
+t.test('with a retention of -1, offsets stay, and a full coordinator evicts as without one', async t => {
+  const { kit, evicted, use } = open({ groupsMax: 1, offsetsRetentionMs: -1 })
+  use(365, 'g')
+  t.same(kit.committed(), ['t-0=5'])
+  use(0, 'new')
+  t.same(evicted, ['g'])
+})
+
 t.test('a given retention is not cut short', async t => {
   const { kit, use } = open({ groupsMax: 1, offsetsRetentionMs: 60 * dayMs })
   use(30, 'g')

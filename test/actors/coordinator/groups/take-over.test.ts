@@ -302,6 +302,9 @@ t.test('a coordinator keeps offsets for as long as any broker would', t => {
   kit.takeOver()
   kit.advance(4_000_000)
   t.same(kit.committed(), ['t-0=5'])
+  longestMs = -1
+  kit.advance(4_000_000)
+  t.same(kit.committed(), ['t-0=5'], 'one has no retention')
   longestMs = 1_000_000
   kit.advance(60_001)
   t.equal(kit.coordinator.groupCount, 0, 'until all have lowered the setting')

@@ -19,7 +19,7 @@ export interface TopicCatalog {
   readonly nameOf: (topicId: TopicId) => string | undefined
   /** Names the broker and thread that lead a partition. Clients see a thread with its own port as a broker. */
   leaderOf(topicId: TopicId, partition: number): string
-  /** Returns the longest retention of offsets among the brokers, 0 if none has one, or Infinity while unknown. */
+  /** Returns the longest retention of offsets among the brokers, -1 if any has none, or Infinity while unknown. */
   offsetsRetentionMs(): number
   /** Returns the cluster's feature level, or 0 while that is unknown. */
   featureLevel(): number
