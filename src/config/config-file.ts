@@ -36,8 +36,8 @@ const partsMax = 5
 const quotingAdvice = 'put a text that begins with a sign such as *, | or ! in single quotes'
 
 /**
- * Returns the values of a file by setting name. Appends a line to `problems` for each key that is unknown or has two
- * different values. Appends a line to `warnings` for each key without a value; that setting keeps its default.
+ * Returns the values of a file by setting name. Appends a line to `problems` for each key that is unknown, has two
+ * different values or has none. If the default is empty too, a key without a value gets a line in `warnings` instead.
  *
  * @param hintOn  returns the end of the error about an unknown key
  * @throws ConfigError  the text is not valid YAML
@@ -66,6 +66,9 @@ export function readConfigFile (
     const name = nameByKey.get(key)
     if (name === undefined) {
       problems.push(`${shownKey(key)}: unknown key in ${place}${hintOn(key, nameByKey.keys())}`)
+    } else if (value === null && String(settings[name]!.fallback) !== '') {
+      // A template whose variable is unset must not bring back a default such as the retention or the data folder.
+      problems.push(`${key} (from ${place}) has no value; write one, or remove the key to get its default`)
     } else if (value === null) {
       warnings.push(`${key} (from ${place}) has no value, so its default is used`)
     } else {

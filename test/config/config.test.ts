@@ -398,6 +398,12 @@ t.test('the default session of a broker lasts at least as long as the election t
   t.end()
 })
 
+t.test('a key without a value does not bring a default back', async t => {
+  const load = (text: string) => loadConfig({ file: { name: 'f', text } })
+  t.match(problemsOf(() => load('data_dir:\nlog:\n  retention_ms:')), [/^data_dir .* no value/, /^log.retention_ms /])
+  t.equal(load('log_dir:').config.logDir, '')
+})
+
 t.test("the limits of coordinators have Kafka's names too, and must leave room for a session", t => {
   const text = 'transaction.max.timeout.ms: 7200000\ngroup.min.session.timeout.ms: 1000\noffsets.retention.minutes: 90'
   t.match(loadConfig({ file: { name: 'f', text } }).config, {
@@ -405,6 +411,7 @@ t.test("the limits of coordinators have Kafka's names too, and must leave room f
     groupSessionMsMin: 1000,
     offsetsRetentionMs: 5_400_000
   })
+  t.equal(loadConfig({ flags: { offsetsRetentionMs: '-1' } }).config.offsetsRetentionMs, -1)
   t.match(problemsOf(() => loadConfig({ flags: { groupSessionMsMax: '1s' } })), [
     /at least group.min_session_timeout_ms/
   ])

@@ -29,9 +29,8 @@ const closing = 'connection: close\r\n'
 const statusesOf = (responses: string): number[] =>
   Array.from(responses.matchAll(/HTTP\/1\.1 (\d{3}) /g), ([, status]) => Number(status))
 
-async function openGate (t: Test, socket: LocalSocket, ready = true) {
+async function openGate (t: Test, socket: LocalSocket, ready = true, hosts = ['console.example.com:8443']) {
   const metadata = { ready, cluster: { brokers: [] } as never }
-  const hosts = ['console.example.com:8443']
   const gate = new ConsoleGate({ socket, dialAt: newLocalSocket(), broker, hosts, metadata, logins: undefined })
   t.teardown(() => gate.close())
   const server = await Server.open(t, {}, patient, async () => gate)
@@ -163,6 +162,13 @@ t.test('a foreign origin or host reaches no route', async t => {
   }
   t.equal(await status({ origin: 'https://console.example.com:8443', 'x-forwarded-for': '192.0.2.1' }), 200)
   t.equal((await send(address, '/health', { headers: { host: 'evil.example', origin: 'null' } })).status, 200)
+})
+
+t.test('without a login or a listed host, nginx gets no console, even with its default settings', async t => {
+  const { server } = await openGate(t, (await openServer(t)).socket, true, [])
+  const heads = ['HTTP/1.0', 'HTTP/1.1\r\nx-forwarded-proto: https', 'HTTP/1.1']
+  const responses = heads.map(head => server.ask(t, `GET /api/echo ${head}\r\nhost: 127.0.0.1\r\n${closing}\r\n`))
+  t.same((await Promise.all(responses)).flatMap(statusesOf), [403, 403, 200])
 })
 
 t.test('the console waits for the metadata', async t => {

@@ -1,5 +1,5 @@
 /** Stops other web sites from using the broker through a visitor's browser, by checking headers that browsers add. */
-import type { IncomingHttpHeaders } from 'node:http'
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 import { formatAddress, type HostPort } from '../../../base/address.ts'
 import type { MetadataCache } from '../../gateway/metadata-cache.ts'
@@ -64,15 +64,20 @@ export function hostProblem (
   }
 }
 
-const proxyHeaders = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip']
+const proxyHeaders = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-host', 'x-forwarded-proto', 'x-real-ip']
 
 /**
  * Rejects a request that came through a proxy, unless `http.hosts` is set. Otherwise a proxy that was set up only for
  * `/metrics` of a broker on loopback would, after an upgrade, expose the console and let its clients delete topics.
  * @param listed  the setting `http.hosts`
  */
-export function proxyProblem (headers: IncomingHttpHeaders, listed: readonly string[]): Problem | undefined {
-  if (listed.length > 0 || !proxyHeaders.some(name => name in headers)) return undefined
+export function proxyProblem (
+  { headers, httpVersion }: Pick<IncomingMessage, 'headers' | 'httpVersion'>,
+  listed: readonly string[]
+): Problem | undefined {
+  // By default, nginx adds none of these headers. But it speaks HTTP/1.0, which no browser does.
+  const isProxied = proxyHeaders.some(name => name in headers) || (httpVersion === '1.0' && 'host' in headers)
+  if (listed.length > 0 || !isProxied) return undefined
   return {
     status: 403,
     detail: 'without a login, the console is not served through a proxy; if all its clients may use it, ' +
