@@ -118,9 +118,9 @@ t.test('credentials are validated and described, and the salted password is stor
   t.match(await describe(), [{ user: 'bob', credentialInfos: [{ mechanism: 1, iterations: 8192 }] }])
   t.same(codesOf(await describe('bob', 'eve', 'x', 'x')), [NONE, RESOURCE_NOT_FOUND, DUPLICATE_RESOURCE])
   const logFolder = join(dataDir, 'topics', metadataGroupKey)
-  const stored = Buffer.concat(
-    await Promise.all((await readdir(logFolder)).map(async name => await readFile(join(logFolder, name))))
-  )
+  // A checkpoint may rename its temporary file after the folder was listed.
+  const names = (await readdir(logFolder)).filter(name => !name.endsWith('.new'))
+  const stored = Buffer.concat(await Promise.all(names.map(async name => await readFile(join(logFolder, name)))))
   t.same([valid.salt, 'User:root', saltedPassword].map(bytes => stored.includes(bytes)), [true, true, false])
   t.same(await alter({ deletions: [valid] }), [NONE])
   t.same(await describe(), [])
