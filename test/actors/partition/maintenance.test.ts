@@ -171,6 +171,29 @@ t.test('a backfill gets the whole retention, and a replica that has copied it ke
   await cluster.end()
 })
 
+t.test('each replica of a retry topic spares what the group has not read, and all if it has no offsets', async t => {
+  const { checkMs } = retentionTiming
+  const cluster = new CompactedCluster({ settings: {}, config: { retentionMs: 1000 }, topic: { retryGroup: 'g' } })
+  await cluster.put('a=1')
+  await cluster.run(checkMs)
+  const { baseOffset: unread } = await cluster.append(['b=2'])
+  /** Lets some checks of retention pass, and returns what each replica has kept. */
+  const keptWith = async (...groups: object[]): Promise<string[]> => {
+    for (let ms = 0; ms < 3 * checkMs; ms += 5000) {
+      await cluster.run(5000)
+      for (const node of cluster.live) {
+        const { correlation } = cluster.requests(node).at(-1) ?? {}
+        if (correlation !== undefined) node.tell({ kind: 'committed-listed', correlation, groups })
+      }
+    }
+    return cluster.live.map(node => recordsOf(node).join())
+  }
+  t.same(await keptWith(), Array(3).fill('a=1,b=2'))
+  const topics = [{ id: '000102030405060708090a0b0c0d0e0f', offsets: [[0, unread]] }]
+  t.same(await keptWith({ groupId: 'g', topics }), Array(3).fill('b=2'))
+  await cluster.end()
+})
+
 t.test('after the date was set ahead, a partition is busy until its compaction is complete', async t => {
   const cluster = new CompactedCluster({ initial: [1], config: { segmentMs: hourMs } })
   await cluster.put('a=1', 'a=2')

@@ -9,6 +9,7 @@ import type { WebhookEntry } from '../../../src/config/monitor-settings.ts'
 import type { Alert } from '../../../src/protocol/domain/alert.ts'
 import type { Logger } from '../../../src/base/logging/logger.ts'
 import { changedSettings } from '../../../src/broker/log-lines/start.ts'
+import { sampleBroker, totalsOf } from '../../../src/broker/monitor/counter-samples.ts'
 import { Evaluator } from '../../../src/broker/monitor/evaluator.ts'
 import {
   type GroupOffsets,
@@ -19,6 +20,8 @@ import {
 import { lagStepMs } from '../../../src/broker/monitor/rules.ts'
 import { Sample } from '../../../src/broker/monitor/sample.ts'
 import { Webhook } from '../../../src/broker/monitor/webhook.ts'
+import { ExpiryLog } from '../../../src/broker/partitions/expiry-log.ts'
+import { createMetrics, ThreadCounters } from '../../../src/runtime/metrics/metrics.ts'
 import { Receiver } from './receiver.ts'
 
 const config = brokerConfig()
@@ -186,6 +189,23 @@ t.test('unread messages on a quiet topic', async t => {
   t.same(await alertsOf({ members: 0, idleMs: Infinity }), loss, 'an abandoned group')
   t.same(await alertsOf({ isOrdered: false }), loss, 'a share group may have postponed them')
   t.same(await alertsOf({}, 100), [], 'the markers of transactions are no messages')
+})
+
+t.test('the eviction of a group raises an alert for an hour', async t => {
+  const [evaluate, own] = [evaluating(), new ThreadCounters(createMetrics(1), 0)]
+  const read = (minute: number) => ({
+    monotonicMs: minute * minuteMs,
+    totals: totalsOf([own]),
+    topics: new Map(),
+    cpuSeconds: 0
+  })
+  const sent = minutes(70).flatMap(minute => {
+    const [sample, before] = [new Sample(), read(minute - 1)]
+    if (minute === 5) new ExpiryLog({} as Logger, own, () => undefined).evicted('g', [])
+    sampleBroker(sample, before, read(minute), 0)
+    return evaluate(minute, sample).filter(line => line.includes('GroupsEvicted'))
+  })
+  t.same(sent, ['5 GroupsEvicted firing', '65 GroupsEvicted resolved'])
 })
 
 const alert: Alert = {

@@ -2,6 +2,7 @@
 import t from 'tap'
 import { extentLimits } from '../../../../src/actors/partition/archive/backlog.ts'
 import { archiveSpaceLimits } from '../../../../src/actors/partition/archive/free-space.ts'
+import { Maintenance } from '../../../../src/actors/partition/maintenance.ts'
 import { BackupError } from '../../../../src/storage/objects/backup-error.ts'
 import { endInName } from '../../../../src/protocol/domain/archive.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
@@ -241,4 +242,17 @@ t.test('a log whose snapshots are lost does not open without its extents', async
   await cluster.run(100)
   node.crash(false)
   t.match(String(node.crashes.splice(0)), /damaged/)
+})
+
+t.test("a message that is only in the archive has its extent's age, which tells how long it may wait", async t => {
+  const { cluster, extentsOf, write } = await openSite(t, { initial: [1] })
+  await write(6)
+  await write(6)
+  const leader = cluster.leader!
+  const [{ replica, state }, extents] = [leader, extentsOf(leader)]
+  const starts = [0, ...extents.slice(0, -1).map(({ end }) => end)]
+  t.ok(new Set(extents.map(({ newestMs }) => newestMs)).size > 1 && leader.log.segments[0]!.base > starts.at(-1)!)
+  const wallMs = () => cluster.scheduler.clock.wallMs()
+  const maintenance = new Maintenance({ replica, state, wallMs, limits: () => ({ retentionMs: 60_000 }) } as never)
+  t.same(starts.map(offset => maintenance.expiryFrom(offset, 0)!.writtenMs), extents.map(({ newestMs }) => newestMs))
 })

@@ -21,6 +21,8 @@ async function run (rig: Rig, tool: keyof typeof tools, args: string): Promise<s
 /** kafka-share-groups and kafka-console-share-consumer, through the life of a group. */
 export async function consoleTools (rig: Rig): Promise<void> {
   const queue = await Queue.create(rig, { name: 'tools', partitions: 1, replicas: 3, isOrdered: false, lockMs: 60_000 })
+  // Each consumer must find at once, and in order, what the previous one has released.
+  await rig.client.admin().alterGroup('tools', { 'ringmq.share.backoff.ms': '0' })
   const prints = async (args: string, expected: RegExp): Promise<void> =>
     assert.match(await run(rig, 'shareGroups', `--timeout ${waitMsMax} ${args}`), expected)
   const consume = async (flags: string): Promise<string> => {
