@@ -2,6 +2,8 @@
 import t from 'tap'
 import { CheckpointThrottle } from '../../../src/actors/partition/checkpoint-throttle.ts'
 import { retentionTiming } from '../../../src/actors/partition/maintenance.ts'
+import { repeatedBatch } from '../../../src/protocol/record/hidden-batch.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { CompactedCluster, recordsOf } from './compaction-kit.ts'
 import type { PartitionClusterOptions } from './replicated-kit.ts'
 import { done, setUp } from './transactions-kit.ts'
@@ -168,6 +170,16 @@ t.test('a backfill gets the whole retention, and a replica that has copied it ke
   copy.tell({ kind: 'in-sync-announced', inSync, firstOffset })
   await cluster.run(3 * retentionTiming.checkMs)
   t.same(recordsOf(copy), [])
+  await cluster.end()
+})
+
+t.test('a segment without messages gets the whole retention too, because it may hold cancellations', async t => {
+  const cluster = new CompactedCluster({ settings: {}, config: { retentionMs: hourMs } })
+  cluster.store(await cluster.elected(), repeatedBatch(buildBatch({ records: [{ value: 'a' }], timestamp: 0 })))
+  await cluster.run(2 * retentionTiming.checkMs)
+  await cluster.put('a=1')
+  await cluster.run(2 * retentionTiming.checkMs)
+  t.same(cluster.live.map(({ log }) => [log.firstOffset, log.segments[0]!.maxTimestamp]), Array(3).fill([0, -1]))
   await cluster.end()
 })
 

@@ -216,12 +216,14 @@ export class Retention {
   }
 
   #limitsAt (config: LogConfig, { local, limit, hiddenBytes }: RetentionMoment): RetentionLimits {
+    // A segment may end with internal batches beyond the leader's start. One that begins there was not removed.
+    const kept = this.#files.readableSegments.find(({ base }) => base >= this.leaderStart)
     return {
       ...local ?? config,
       limit: Math.min(limit, local?.end ?? limit) as Offset,
       hiddenBytes,
       isArchived: local !== undefined,
-      leaderStart: this.#files.visibility.runs.skip(this.leaderStart)
+      leaderStart: Math.min(this.#files.visibility.runs.skip(this.leaderStart), kept?.base ?? Infinity)
     }
   }
 

@@ -503,8 +503,6 @@ t.test('jobs that go round and round leave room to delete them', async t => {
   t.equal(put.errorCode, ErrorCode.KAFKA_STORAGE_ERROR)
   let rejection = 0
   for (let rounds = 0; rounds < 5000 && rejection === 0; rounds++) {
-    // The cleanup may keep up with the rounds, so other files fill the disks too.
-    for (const { disk } of cluster.live) disk.capacity -= 100
     const request = jobs.claimRequest()
     const claimed = await onReply(jobs, jobs.leader, cluster.ask(jobs.leader, request))
     rejection = claimed.errorCode
