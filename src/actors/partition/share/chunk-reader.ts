@@ -7,12 +7,16 @@ import { stalePosition } from '../../../storage/log/reading/stale-plans.ts'
 import type { Message, Outbox } from '../../../runtime/actor.ts'
 import { Chunk } from './chunk.ts'
 import type { ShareIo } from './io.ts'
+import { Selection } from './selection.ts'
+import { noSlot } from './slots.ts'
 
 const retry = { firstMs: 10, msMax: 1000 }
 /** How often a member is told that the log cannot be read. */
 const reportMs = 5000
 /** Reads from the page cache end at once, so a long scan would block the thread without this limit. */
 const readsPerTurnMax = 32
+/** A part of a chunk aims at this share of its limit, because records differ in size, and buffers are rounded up. */
+const partShare = 0.75
 
 interface Found {
   /** Undefined if the read failed, and empty if it found only hidden and aborted batches up to `end`. */
@@ -45,6 +49,7 @@ export class ChunkReader {
   readonly #hasWideHashes: boolean
   readonly #io: ShareIo
   readonly #settings: Pick<ShareSettings, 'committedOnly'>
+  readonly #nextOffset: () => number
   /** Ascending by offset. */
   readonly #chunks: Chunk[] = []
   #failures = 0
@@ -53,11 +58,14 @@ export class ChunkReader {
   #turnReads = 0
   #status: 'idle' | 'reading' | 'closed' = 'idle'
 
-  constructor (io: ShareIo, settings: ShareSettings, hasWideHashes = true) {
+  /** @param nextOffset  returns the offset that the group will probably need next */
+  constructor (io: ShareIo, settings: ShareSettings, hasWideHashes = true, nextOffset = (): number => 0) {
+    this.#nextOffset = nextOffset
     this.#hasWideHashes = hasWideHashes
     this.#io = io
     this.#settings = settings
     this.hashesKeys = settings.isOrdered
+    io.memory.readerCount++
   }
 
   get isReading (): boolean {
@@ -79,11 +87,12 @@ export class ChunkReader {
   }
 
   /** Starts to read an uncached offset below {@link readableEnd}. Returns its chunk if no file is needed. */
-  load (offset: number, bytesMax: number, out: Outbox, now: number): Chunk | undefined {
+  load (offset: number, wantedBytes: number, out: Outbox, now: number): Chunk | undefined {
     if (this.#status !== 'idle' || now < this.retryAt || offset < this.withheldEnd || !this.#fitsTurn(now)) {
       return undefined
     }
-    const { replica, visible, read, memory: { buffers } } = this.#io
+    const { replica, visible, read, memory: { buffers, readBytesMax } } = this.#io
+    const bytesMax = Math.min(wantedBytes, readBytesMax)
     const readableEnd = this.readableEnd()
     const end = Math.min(readableEnd, this.#chunks[this.#indexFrom(offset)]?.start ?? Infinity)
     const first = replica.log.skipHidden(Math.max(offset, visible.logStart))
@@ -136,9 +145,14 @@ export class ChunkReader {
     this.retryAt = 0
   }
 
-  evict (chunk: Chunk): void {
-    this.#chunks.splice(this.#chunks.indexOf(chunk), 1)
+  evict (chunk: Chunk, keptBytesMax = 0): void {
+    const [at, offset] = [this.#chunks.indexOf(chunk), this.#nextOffset()]
+    const isNext = at === this.#indexFrom(offset) && chunk.start <= offset
+    if (isNext && chunk.bytes <= keptBytesMax) return
+    const part = isNext ? this.#partOf(chunk, offset, keptBytesMax) : undefined
     this.#io.memory.forget(chunk)
+    if (part === undefined) this.#chunks.splice(at, 1)
+    else this.#io.memory.keep(this.#chunks[at] = part, this)
   }
 
   evictBelow (offset: number): void {
@@ -148,6 +162,7 @@ export class ChunkReader {
 
   close (): void {
     this.#status = 'closed'
+    this.#io.memory.readerCount--
     this.evictBelow(Infinity)
   }
 
@@ -181,6 +196,21 @@ export class ChunkReader {
       // Memory is short, or a codec's package is missing. That must not restart the partition under its other clients.
       return undefined
     }
+  }
+
+  /** Copies the records from `offset` on into a chunk of at most `bytesMax`, because a single batch may be larger. */
+  #partOf (chunk: Chunk, offset: number, bytesMax: number): Chunk | undefined {
+    const first = chunk.indexFrom(offset)
+    const count = Math.floor(partShare * chunk.count * bytesMax / chunk.bytes)
+    const end = Math.min(first + count, chunk.indexFrom(chunk.end))
+    if (end <= first || chunk.isOpaque) return undefined
+    const selection = new Selection(Infinity)
+    for (let index = first; index < end; index++) selection.add(noSlot, chunk, index)
+    const part = this.#open(offset, chunk.offsetAt(end - 1) + 1, selection.toBatches(this.#io.memory.buffers))
+    if (part === undefined || part.bytes > bytesMax) return undefined
+    // Its first batch has lost the records before the offset.
+    part.start = offset
+    return part
   }
 
   /** Returns the index of the first chunk that ends after `offset`. */

@@ -7,16 +7,19 @@ import type { ThrottleQueue } from './parking/scan-throttle.ts'
 import type { Fullness } from '../../../runtime/memory-budget.ts'
 
 interface ChunkOwner {
-  /** Drops the chunk, and calls {@link ShareMemory.forget}. */
-  evict(chunk: Chunk): void
+  /** Drops the chunk, and calls {@link ShareMemory.forget}. It may keep `keptBytesMax` of what it needs next. */
+  evict(chunk: Chunk, keptBytesMax: number): void
 }
 
 /** The limits shrink by this factor on a broker that is short of memory. */
 const shortageDivisor = 8
+const readBytesMin = 16 * 1024
 
 export class ShareMemory {
   windowBytes = 0
   cacheBytes = 0
+  /** The open readers, which share the cache. */
+  readerCount = 0
   readonly buffers = new BufferPool()
   readonly scanQueue: ThrottleQueue = { endsAt: 0 }
   readonly refillQueue: ThrottleQueue = { endsAt: 0 }
@@ -39,13 +42,24 @@ export class ShareMemory {
     return this.windowBytes >= shareLimits.windowBytesMax / (this.#fullness() === 'critical' ? shortageDivisor : 1)
   }
 
+  /** The most that one read should take. On a full broker, most of a usual one would be evicted before its use. */
+  get readBytesMax (): number {
+    return this.#fullness() === 'room' ? Infinity : Math.max(readBytesMin, this.#cacheBytesMax / 2 / this.readerCount)
+  }
+
   /** Counts a chunk as the most recently used one. It is kept whatever its size, so that its reader makes progress. */
   use (chunk: Chunk, owner: ChunkOwner): void {
     if (chunk === this.#newest) return
     this.#newest = chunk
     if (!this.#cached.delete(chunk)) this.cacheBytes += chunk.bytes
-    if (this.cacheBytes > this.#cacheBytesMax) this.#evict()
+    if (this.cacheBytes > this.#cacheBytesMax) this.#evictFor(chunk)
     this.#cached.set(chunk, owner)
+  }
+
+  /** Counts what an owner keeps of an evicted chunk. */
+  keep (part: Chunk, owner: ChunkOwner): void {
+    this.cacheBytes += part.bytes
+    this.#cached.set(part, owner)
   }
 
   forget (chunk: Chunk): void {
@@ -67,9 +81,15 @@ export class ShareMemory {
     return shareLimits.cacheBytesMax / (this.#fullness() === 'room' ? 1 : shortageDivisor)
   }
 
-  #evict (): void {
+  /**
+   * Fetches visit their partitions in turn, so the least recently used chunk is the one that is needed next. With more
+   * readers than chunks fit, every fetch would miss. Each reader may therefore keep its share of half the cache.
+   */
+  #evictFor (chunk: Chunk): void {
+    const halfBytes = this.#cacheBytesMax / 2
+    const keptBytesMax = chunk.bytes > halfBytes ? 0 : halfBytes / this.readerCount
     for (const [oldest, owner] of this.#cached) {
-      owner.evict(oldest)
+      owner.evict(oldest, keptBytesMax)
       if (this.cacheBytes <= this.#cacheBytesMax) return
     }
   }

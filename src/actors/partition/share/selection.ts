@@ -3,7 +3,7 @@
  * thinned: it keeps its header and offsets, but holds only the wanted records, uncompressed.
  */
 import { crc32c } from '../../../base/encoding/crc32c.ts'
-import { batchHeaderBytes, batchPrefixBytes, setInt32 } from '../../../protocol/record/record-batch.ts'
+import { baseOffsetOf, batchHeaderBytes, batchPrefixBytes, setInt32 } from '../../../protocol/record/record-batch.ts'
 import type { BufferPool } from './buffer-pool.ts'
 import type { Batch, Chunk } from './chunk.ts'
 import type { Window } from './window.ts'
@@ -15,10 +15,15 @@ interface Part {
   count: number
   /** The size of the thinned batch. */
   bytes: number
+  /** Further records of the same batch, from another chunk. A client may skip a batch that it gets a second time. */
+  rest: Part | undefined
 }
 
-const isWhole = ({ batch, count }: Part): boolean =>
-  count === batch.endIndex - batch.firstIndex || batch.payload.length === 0
+const isWhole = ({ batch, count, rest }: Part): boolean =>
+  (count === batch.endIndex - batch.firstIndex && rest === undefined) || batch.payload.length === 0
+
+const thinnedBytesOf = ({ bytes, rest }: Part): number =>
+  rest === undefined ? bytes : bytes + thinnedBytesOf(rest) - batchHeaderBytes
 
 export class Selection {
   /** The window's slots of the records. */
@@ -38,7 +43,7 @@ export class Selection {
   add (slot: number, chunk: Chunk, index: number): boolean {
     let part = this.#part
     if (part === undefined || chunk !== this.#chunk || index >= part.batch.endIndex || index < part.batch.firstIndex) {
-      part = { batch: chunk.batchOf(index), runs: [], count: 0, bytes: batchHeaderBytes }
+      part = { batch: chunk.batchOf(index), runs: [], count: 0, bytes: batchHeaderBytes, rest: undefined }
       // The stored batch is larger than its payload by the header, and by more if compression did not pay.
       this.#bytesLeft -= Math.max(batchHeaderBytes, part.batch.stored.length - part.batch.payload.length)
     }
@@ -48,7 +53,11 @@ export class Selection {
     if (this.#bytesLeft < 0 && this.slots.length > 0) return false
     const { runs } = part
     if (part.count++ === 0) {
-      this.#parts.push(this.#part = part)
+      const last = this.#part
+      if (last !== undefined && baseOffsetOf(last.batch.stored, 0) === baseOffsetOf(part.batch.stored, 0)) {
+        last.rest = part
+      } else this.#parts.push(part)
+      this.#part = part
       this.#chunk = chunk
     }
     if (runs.length > 0 && runs[runs.length - 1] === start) runs[runs.length - 1] = end
@@ -84,7 +93,7 @@ export class Selection {
 
   /** Copies the records out of their chunks, which the cache may evict while the response waits for its save. */
   toBatches (pool: BufferPool): Uint8Array {
-    const sizeOf = (part: Part): number => isWhole(part) ? part.batch.stored.length : part.bytes
+    const sizeOf = (part: Part): number => isWhole(part) ? part.batch.stored.length : thinnedBytesOf(part)
     const bytes = pool.take(this.#parts.reduce((sum, part) => sum + sizeOf(part), 0))
     let at = 0
     for (const part of this.#parts) {
@@ -96,14 +105,19 @@ export class Selection {
   }
 }
 
-function writeThinned ({ batch, runs, count, bytes }: Part, into: Uint8Array, start: number): void {
-  const { stored, payload } = batch
+function writeThinned (first: Part, into: Uint8Array, start: number): void {
+  const { stored } = first.batch
   for (let i = 0; i < batchHeaderBytes; i++) into[start + i] = stored[i]!
-  const { buffer, byteOffset } = payload
-  for (let i = 0, at = start + batchHeaderBytes; i < runs.length; i += 2) {
-    const length = runs[i + 1]! - runs[i]!
-    into.set(new Uint8Array(buffer, byteOffset + runs[i]!, length), at)
-    at += length
+  let bytes = batchHeaderBytes
+  let count = 0
+  for (let part: Part | undefined = first; part !== undefined; part = part.rest) {
+    const { runs, batch: { payload: { buffer, byteOffset } } } = part
+    for (let i = 0; i < runs.length; i += 2) {
+      const length = runs[i + 1]! - runs[i]!
+      into.set(new Uint8Array(buffer, byteOffset + runs[i]!, length), start + bytes)
+      bytes += length
+    }
+    count += part.count
   }
   into[start + 22]! &= ~0x07 // no codec
   setInt32(into, start + 8, bytes - batchPrefixBytes)

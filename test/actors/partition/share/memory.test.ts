@@ -1,12 +1,15 @@
 /** The bounds on what the share states of a thread use. */
+import assert from 'node:assert/strict'
 import t from 'tap'
 import { BufferPool } from '../../../../src/actors/partition/share/buffer-pool.ts'
 import { Chunk } from '../../../../src/actors/partition/share/chunk.ts'
 import { shareLimits } from '../../../../src/actors/partition/share/limits.ts'
 import { ShareMemory } from '../../../../src/actors/partition/share/memory.ts'
 import { ScanThrottle } from '../../../../src/actors/partition/share/parking/scan-throttle.ts'
-import { buildBatch } from '../../../../src/protocol/record/records.ts'
-import { Leader, lowerLimits } from './kit.ts'
+import { batchHeaderBytes, recordCountOf } from '../../../../src/protocol/record/record-batch.ts'
+import { buildBatch, readRecords } from '../../../../src/protocol/record/records.ts'
+import type { Fullness } from '../../../../src/runtime/memory-budget.ts'
+import { Leader, lowerLimits, range } from './kit.ts'
 
 const mib = 2 ** 20
 
@@ -56,6 +59,44 @@ t.test('the cache evicts the least recently used chunks, and no more than it mus
     memory.checkInvariants()
   }
   t.same(evicted, [1, 0])
+})
+
+t.test('groups whose batches do not all fit into the cache keep the records that they need next', async t => {
+  const [groupCount, recordCount, fetchCount] = [8, 400, 2]
+  const records = range(0, recordCount).map(index => ({ value: `${index}`.padEnd(200) }))
+  const leaders = range(0, groupCount).map(() => new Leader('none').append(buildBatch({ records })))
+  const { memory, batches } = leaders[0]!
+  lowerLimits(t, { cacheBytesMax: 3 * batches[0]!.length })
+  let readCount = 0
+  for (const { io } of leaders) {
+    const { read } = io
+    const countedRead: typeof read = (...words) => {
+      readCount++
+      read(...words)
+    }
+    Object.assign(io, { memory, read: countedRead })
+  }
+  const rounds = 40
+  for (let first = 0; first < rounds * fetchCount; first += fetchCount) {
+    for (const leader of leaders) {
+      const reply = leader.acquire('A', fetchCount)
+      const got = readRecords(reply.records.subarray(batchHeaderBytes), recordCountOf(reply.records, 0))
+      const offsets = range(first, first + fetchCount)
+      assert.deepEqual(Array.from(got, ({ value }) => Number(Buffer.from(value!).toString())), offsets)
+      leader.acknowledge('A', 'accept', offsets)
+      memory.checkInvariants()
+    }
+  }
+  // A group's share of half the cache holds over a tenth of its batch, and it takes a fifth.
+  t.ok(readCount <= 2 * groupCount, `${readCount} reads for ${rounds * groupCount} fetches`)
+})
+
+t.test('on a full broker, the reads of many groups fit into the cache together', async t => {
+  const readBytesOf = (fullness: Fullness, readerCount: number): number =>
+    Math.min(shareLimits.scanBytes, Object.assign(new ShareMemory(() => fullness), { readerCount }).readBytesMax)
+  t.equal(readBytesOf('room', 64), shareLimits.scanBytes)
+  t.equal(readBytesOf('full', 1), shareLimits.scanBytes)
+  t.equal(readBytesOf('full', 64), 2 * mib / 64)
 })
 
 t.test('windows are kept small while the thread or the coordinator is short of memory', async t => {
