@@ -102,6 +102,10 @@ export class MemoryBudget {
     this.refresh()
   }
 
+  get clock (): Scheduler['clock'] {
+    return this.#scheduler.clock
+  }
+
   /** It changes only between turns. */
   get fullness (): Fullness {
     return this.#fullness

@@ -30,3 +30,19 @@ t.test('the large stores of a thread are saved in separate turns, also if one fa
   t.same(events, ['encoded 1', 'turn', 'encoded 2', 'turn', 'encoded 3', 'turn'])
   t.same(results.map(({ status }) => status), ['fulfilled', 'rejected', 'fulfilled'])
 })
+
+t.test('a stop that has no time left saves only a store whose outcomes the log may lack', async t => {
+  override(t, replayLimits, { unsavedBytesMax: 0, closeMsMax: 0 })
+  for (const keepsOutcomes of [false, true]) {
+    const site = new Site(PendingMessages, 1)
+    site.lead(1 as Term)
+    site.commit(1)
+    site.put('a', false)
+    while (site.bag.length > 0) site.receive(0)
+    site.commit(2)
+    const replay = site.pending['replay']!
+    replay.store.outcomes.add(0, 1, 0)
+    await replay.close(new TurnShare(() => 0), keepsOutcomes)
+    t.equal(site.log.snapshot !== undefined, keepsOutcomes)
+  }
+})

@@ -87,6 +87,27 @@ t.test('at the brink but without garbage, a stop makes no pauses, and hears of t
   t.ok(stepsWithParts > await stepsOfStop())
 })
 
+t.test('a stop gives up the running snapshot and the last one when its time is over', async t => {
+  const pauses = new VirtualScheduler()
+  const kit = new MemoryKit({ scheduler: pauses })
+  const { cluster, leader, files, start, beginSaving } = await filled(t, { budget: kit.memory })
+  override(t, replayLimits, { closeMsMax: brinkPauseMs })
+  kit.reachBrink()
+  await beginSaving()
+  await cluster.run(1000)
+  leader.running = false
+  const closing = leader.system.close()
+  await cluster.run(100)
+  for (let snapshot = 0; snapshot < 2; snapshot++) {
+    await pauses.advance(brinkPauseMs)
+    await cluster.run(100)
+  }
+  t.ok(await cluster.within(closing))
+  t.same(await files(), [])
+  kit.measure(0)
+  t.equal(await start(), count - 1)
+})
+
 t.test('a truncation ends a snapshot that pauses at the brink', async t => {
   const pauses = new VirtualScheduler()
   const kit = new MemoryKit({ scheduler: pauses })
