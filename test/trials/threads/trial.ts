@@ -11,8 +11,8 @@
  *   hidden. A second group reads them after the restart.
  * - **shares:** Each thread has between half and twice the mean of partitions and of appended records. Connections do
  *   not gather on one thread.
- * - **memory:** After a garbage collection on every thread, the broker keeps at most a fixed amount plus an amount for
- *   each thread.
+ * - **memory:** After a garbage collection on every thread, the broker keeps at most its caches, a fixed amount, and an
+ *   amount for each thread.
  *
  * The trial counts and does not time anything, so two cores are enough. The nightly tier runs one round on 16 threads,
  * and then a small one with TLS on three.
@@ -39,9 +39,14 @@ export interface Round {
 }
 
 const mebibyte = 2 ** 20
-/** Default caches grow with the threads. How far they fill is chance, and would hide what else the threads keep. */
-const cacheFlags = ['--performance-write-cache-size', '32MiB', '--performance-read-cache-size', '64MiB']
-const keptMiBMax = ({ threads, hasTls }: Round): number => 176 + (hasTls ? 46 : 43) * threads
+/** How far the caches fill is chance, and would hide what else the threads keep, so the bound leaves them out. */
+const [writeCacheMiB, readCacheMiB] = [32, 64]
+const cacheFlags = [
+  ...['--performance-write-cache-size', `${writeCacheMiB}MiB`],
+  ...['--performance-read-cache-size', `${readCacheMiB}MiB`]
+]
+/** The fixed part is what a broker plans for its process. It includes some 60 MiB of the executable's pages. */
+const keptMiBMax = ({ threads, hasTls }: Round): number => 112 + (hasTls ? 45 : 42) * threads
 export const roundMsMax = 600_000
 
 /** @param checkout  the one whose broker and SDK run */
@@ -102,15 +107,15 @@ export async function runTrial (t: Test, rounds: readonly Round[], checkout = pr
         load.putJobs(3)
       ])
       await untilAllReach(live, workers)
-      const page = hasTls
-        ? await folder.getText(broker, '/metrics')
-        : await (await fetch(`http://${address}/metrics`)).text()
+      const readMetrics = async (): Promise<string> =>
+        hasTls ? await folder.getText(broker, '/metrics') : await (await fetch(`http://${address}/metrics`)).text()
+      const page = await readMetrics()
       await load.close()
       t.same(live.faults, [], `the group has got ${live.count} messages once, in order, and none early or aborted`)
       t.same(workers.faults, [], `${workers.count} jobs have run once, and none early`)
       t.same(load.errors, [], 'no error has reached a client')
       checkThreads(t, page, threads)
-      if (isHeavy) await checkMemory(t, broker, round)
+      if (isHeavy) await checkMemory(t, broker, round, readMetrics)
 
       // These wait through the restart.
       if (index < rounds.length - 1) await Promise.all([load.delay(), load.putJobs(1)])
@@ -140,10 +145,21 @@ function checkThreads (t: Test, page: string, threads: number): void {
   }
 }
 
-async function checkMemory (t: Test, broker: BrokerProcess, round: Round): Promise<void> {
+async function checkMemory (
+  t: Test,
+  broker: BrokerProcess,
+  round: Round,
+  readMetrics: () => Promise<string>
+): Promise<void> {
   process.kill(broker.pid, 'SIGUSR2')
   for (let id = 0; id <= round.threads; id++) await until(() => broker.output.includes(`thread ${id} has collected`))
   const { rssBytes, peakRssBytes } = memoryOfProcess(broker.pid)
-  const [kept, peak] = [Math.round(rssBytes / mebibyte), Math.round(peakRssBytes / mebibyte)]
-  t.ok(kept <= keptMiBMax(round), `it keeps ${kept} of the allowed ${keptMiBMax(round)} MiB, after a peak of ${peak}`)
+  const cacheBytes = metricIn(await readMetrics(), 'memory_use_bytes{use="caches"}')
+  // What the caches hold beyond their settings counts as kept.
+  const caches = Math.min(Math.round(cacheBytes / mebibyte), writeCacheMiB + readCacheMiB)
+  const [kept, peak] = [Math.round(rssBytes / mebibyte) - caches, Math.round(peakRssBytes / mebibyte)]
+  t.ok(
+    kept <= keptMiBMax(round),
+    `beside ${caches} MiB of caches, it keeps ${kept} of the allowed ${keptMiBMax(round)} MiB, after a peak of ${peak}`
+  )
 }
