@@ -59,11 +59,14 @@ export class MemoryJudge {
     return this.#budgetBytes - this.#reserveBytes / 4
   }
 
-  /** @param socketBytes  the part of `usedBytes` that is in the kernel's socket buffers */
-  observe (nowMs: number, usedBytes: number, socketBytes = 0): void {
+  /**
+   * @param socketBytes  the part of `usedBytes` that is in the kernel's socket buffers
+   * @param comingBytes  what a console that is not running must find free
+   */
+  observe (nowMs: number, usedBytes: number, socketBytes = 0, comingBytes = 0): void {
     const board = this.#board
     board.publishBytes('used', usedBytes)
-    const keptBytes = usedBytes + board.totalBytes('expected') - this.#passingBytes(socketBytes)
+    const keptBytes = usedBytes + comingBytes + board.totalBytes('expected') - this.#passingBytes(socketBytes)
     const heapPercent = Math.max(...board.column('heapPercent'))
     this.reading = { usedBytes, keptBytes, heapPercent }
     if (this.#reserveBytes === 0) return

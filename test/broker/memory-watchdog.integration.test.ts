@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import t from 'tap'
 import { createMetrics, ThreadCounters } from '../../src/runtime/metrics/metrics.ts'
 import { watchBounds } from '../../src/broker/main/memory-bounds.ts'
-import { shareHostMemory } from '../../src/broker/main/memory-watchdog.ts'
+import { consoleBytesOf, shareHostMemory } from '../../src/broker/main/memory-watchdog.ts'
 import { sizeBroker } from '../../src/broker/main/sizing.ts'
 import { brokerConfig } from '../../src/config/config.ts'
 import { MemoryBoard } from '../../src/runtime/memory-board.ts'
@@ -112,6 +112,13 @@ t.test('a reserve takes at most half, and none is taken from a soft limit', asyn
   }
   t.equal(budgetOf('hard'), 128 * mib / 2)
   t.ok(budgetOf('soft') > 128 * mib)
+})
+
+t.test('memory is kept for the console unless the reserve has room for it, is off, or the limit is tiny', async t => {
+  const keptMib = (limit: number, reserve: number): number =>
+    consoleBytesOf({ ceilingBytes: limit * mib, budgetBytes: (limit - reserve) * mib }) / mib
+  t.same([keptMib(512, 96), keptMib(1024, 128)], [32, 32])
+  t.same([keptMib(2048, 256), keptMib(512, 0), keptMib(256, 48)], [0, 0, 0])
 })
 
 t.test('a broker takes its limit from memory_limit', async t => {

@@ -6,7 +6,7 @@ import { setImmediate } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { ConsoleServer } from '../../src/console/server.ts'
 import { ConsoleGate } from '../../src/net/http/console/console-gate.ts'
-import { consoleLimits, ConsoleProcess } from '../../src/net/http/console/console-process.ts'
+import { consoleLimits, ConsoleProcess, leanStartBytes } from '../../src/net/http/console/console-process.ts'
 import { DialPort } from '../../src/net/http/console/dial-port.ts'
 import { listenLocally, newLocalSocket } from '../../src/net/local-socket.ts'
 import { callerOf } from '../../src/security/caller.ts'
@@ -253,12 +253,12 @@ t.test('the local sockets serve no peer without their key', async t => {
   t.match(await responseTo(port.socket, dialing(port.socket.key)), 'routed')
 })
 
-async function openProcess (t: Test, entry: string, limits: Partial<typeof consoleLimits> = {}, hasMemory = true) {
+async function openProcess (t: Test, entry: string, limits: Partial<typeof consoleLimits> = {}, spareBytes = Infinity) {
   const socket = newLocalSocket()
   const warnings: string[] = []
   const logger = { info: () => {}, warn: (_: unknown, line: string) => warnings.push(line) } as never
   const options = { socket, entry: new URL(entry, import.meta.url), logger, limits: { ...consoleLimits, ...limits } }
-  const child = new ConsoleProcess({ ...options, memoryBytes: 512 << 20, canSpare: () => hasMemory })
+  const child = new ConsoleProcess({ ...options, memoryBytes: 512 << 20, canSpare: bytes => bytes <= spareBytes })
   await child.listen()
   t.teardown(async () => await child.close())
   return { child, socket, warnings }
@@ -268,6 +268,12 @@ t.test("the process's heap fits the memory limit", async t => {
   const { address } = await openGate(t, (await openProcess(t, './echo-main.ts')).socket)
   const heapMib = Number((await send(address, '/api/heap')).json) / 2 ** 20
   t.ok(heapMib >= 128 && heapMib <= 160, `${heapMib} MiB with the young generation`)
+})
+
+t.test('where little memory is spare, the process starts with a small young generation', async t => {
+  const { address } = await openGate(t, (await openProcess(t, './echo-main.ts', {}, leanStartBytes)).socket)
+  const heapMib = Number((await send(address, '/api/heap')).json) / 2 ** 20
+  t.ok(heapMib >= 128 && heapMib <= 132, `${heapMib} MiB with the young generation`)
 })
 
 t.test('when the process dies, open requests fail and the next one starts another', async t => {
@@ -299,7 +305,7 @@ t.test('a process that is ended for lack of memory does not start again at once'
 })
 
 t.test('the process does not start unless the broker can spare its memory', async t => {
-  const { child, socket, warnings } = await openProcess(t, './echo-main.ts', { pauseMs: 600_000 }, false)
+  const { child, socket, warnings } = await openProcess(t, './echo-main.ts', { pauseMs: 600_000 }, leanStartBytes - 1)
   const { address } = await openGate(t, socket)
   const json = {
     detail: /was not run, because the broker is short of memory/,

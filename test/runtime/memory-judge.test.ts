@@ -16,9 +16,9 @@ function setUp (budgetBytes = budget * mib) {
   memory.onFullness(level => levels.push(level))
   let nowMs = 0
   /** Measures `used` until the thread collects, and `collected` from then on. */
-  const run = (ms: number, used: number, { collected = used, isHung = false, sockets = 0 } = {}): void => {
+  const run = (ms: number, used: number, { collected = used, isHung = false, sockets = 0, coming = 0 } = {}): void => {
     for (const endMs = nowMs + ms; nowMs < endMs; nowMs += stepMs) {
-      judge.observe(nowMs, used * mib, sockets * mib)
+      judge.observe(nowMs, used * mib, sockets * mib, coming * mib)
       memory.refresh()
       if (!judge.isCollecting || isHung) continue
       board.set(0, 'collections', board.fact('collections'))
@@ -44,6 +44,14 @@ t.test('garbage and caches do not make a broker full', async t => {
   for (let i = 0; i < 5; i++) run(200, limit, { collected: budget - reserve / 4 })
   t.same(levels, [])
   t.equal(shrinks, 5)
+})
+
+t.test('the memory that is kept for the console makes it full earlier', async t => {
+  const { memory, run } = setUp()
+  run(5000, budget - 32, { coming: 32 })
+  t.equal(memory.fullness, 'room')
+  run(5000, budget - 31, { coming: 32 })
+  t.equal(memory.fullness, 'full')
 })
 
 t.test('state makes it full and then critical, and it recovers a quarter of the reserve lower', async t => {

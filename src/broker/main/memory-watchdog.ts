@@ -7,7 +7,7 @@ import { largestUses, type MemoryUse, memoryUses } from '../../runtime/metrics/m
 import { type ThreadCounters, metrics, totalOf } from '../../runtime/metrics/metrics.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { anonymousBytes, swappedBytes, watchKernelMemory, watchOwnMemory } from '../../runtime/linux/process-memory.ts'
-import type { ConsoleProcess } from '../../net/http/console/console-process.ts'
+import { type ConsoleProcess, leanStartBytes } from '../../net/http/console/console-process.ts'
 import { BurstCollector } from '../../runtime/burst-collector.ts'
 import { MemoryBoard } from '../../runtime/memory-board.ts'
 import { judgeLimits, MemoryJudge } from '../../runtime/memory-judge.ts'
@@ -28,6 +28,20 @@ const recoveryMs = 30_000
 const growthBytesPerMs = 2 * 2 ** 20
 /** The brink lies within the reserve, or clients would be slowed for good before the broker refuses anything. */
 const brinkBytesOf = (reserveBytes: number): number => Math.min(128 * 2 ** 20, reserveBytes * 5 / 8)
+/** In less memory, the console would take a large part of the backlog's. */
+const consoleCeilingBytesMin = 448 * 2 ** 20
+
+/**
+ * Returns how much of the budget is kept for the console, because an operator needs it most when the broker is full. A
+ * large reserve has room for it before the brink, beside as much garbage.
+ */
+export function consoleBytesOf (
+  { ceilingBytes, budgetBytes }: Pick<MemoryBounds, 'ceilingBytes' | 'budgetBytes'>
+): number {
+  const reserveBytes = ceilingBytes - budgetBytes
+  const fitsReserve = reserveBytes - brinkBytesOf(reserveBytes) >= 2 * leanStartBytes
+  return fitsReserve || reserveBytes === 0 || ceilingBytes < consoleCeilingBytesMin ? 0 : leanStartBytes
+}
 
 export function createMemoryBoard (threads: number, bounds: MemoryBounds): MemoryBoard {
   const board = MemoryBoard.create(threads)
@@ -147,7 +161,8 @@ export function watchMemory (
     const usedBytes = ownBytes() + board.bytes('outside')
     const [{ fullness }, wasCollecting] = [judge, isCollecting()]
     const { user, system } = process.cpuUsage()
-    judge.observe(nowMs, usedBytes, kernel.sockets)
+    const comingBytes = consoleProcess === undefined ? 0 : Math.max(0, consoleBytesOf(bounds) - consoleBytes)
+    judge.observe(nowMs, usedBytes, kernel.sockets, comingBytes)
     bursts.observe(nowMs, usedBytes, (user + system) / 1000)
     if (isCollecting() !== wasCollecting) favourMemory(isCollecting())
     if (judge.isCollecting) limitGarbage()

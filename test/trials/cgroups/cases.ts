@@ -51,6 +51,8 @@ async function startUnder (scene: Scene, group: Cgroup, start: Start = {}): Prom
   group.limit('max', limitMib)
   await scene.broker.start(start)
   await fill(scene, limitMib - reserveMib)
+  await scene.broker.untilConsoleAnswers()
+  console.log('  its console starts')
   await drain(scene)
 }
 

@@ -108,6 +108,12 @@ export class LimitedBroker implements AsyncDisposable {
     }
   }
 
+  /** Garbage may keep the console from starting until the next collection. */
+  async untilConsoleAnswers (): Promise<void> {
+    const listTubes = async (): Promise<string> => await this.#page('api/v1/tubes').catch(String)
+    assert.match(await poll(listTubes, text => text.includes('"items"'), 1000), /"items"/)
+  }
+
   async gaugeMib (name: string): Promise<number> {
     return Number(new RegExp(`^ringmq_memory_${name}_bytes (\\S+)`, 'm').exec(await this.#page('metrics'))![1]) /
       2 ** 20

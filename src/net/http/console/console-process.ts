@@ -23,8 +23,10 @@ export const consoleLimits = {
   waitingMax: 512
 }
 
-/** What the process takes before its first large request. */
-const startBytes = 64 * 2 ** 20
+/** What a *lean* process takes before its first large request. Its small young generation saves a third. */
+export const leanStartBytes = 32 * 2 ** 20
+/** A lean process needs more CPU, so it is chosen only if the broker cannot spare this much. */
+const ampleBytes = 128 * 2 ** 20
 
 /** How long a refused request may take to arrive. Closing before its end could discard the response. */
 const refusalMsMax = 5000
@@ -47,9 +49,14 @@ function refuseForMemory (socket: net.Socket): void {
 }
 
 /** Caps the console's heap. It shares the broker's container, so it must fail before the kernel OOM-kills both. */
-function nodeFlags (memoryBytes: number): string[] {
+function nodeFlags (memoryBytes: number, isLean: boolean): string[] {
   const heapMib = Math.min(384, Math.max(96, Math.floor(memoryBytes / 4 / 2 ** 20)))
-  return [`--max-old-space-size=${heapMib}`, '--max-semi-space-size=8', '--v8-pool-size=1', '--expose-gc']
+  return [
+    `--max-old-space-size=${heapMib}`,
+    `--max-semi-space-size=${isLean ? 1 : 8}`,
+    '--v8-pool-size=1',
+    '--expose-gc'
+  ]
 }
 
 export interface ConsoleProcessOptions extends Pick<ConsoleStart, 'registry'> {
@@ -128,8 +135,8 @@ export class ConsoleProcess {
   }
 
   #start (): Run | undefined {
-    const { socket: { key }, entry, logger, limits, memoryBytes, registry } = this.#options
-    if (this.#options.canSpare?.(startBytes) === false) {
+    const { socket: { key }, entry, logger, limits, memoryBytes, registry, canSpare } = this.#options
+    if (canSpare?.(leanStartBytes) === false) {
       logger.warn({}, 'the console cannot start for lack of memory; drain the backlog, or give the broker more memory')
       this.#pause('memory')
       return undefined
@@ -138,7 +145,7 @@ export class ConsoleProcess {
     try {
       const { execArgv, env } = processFlags(this.#withPreloads)
       child = fork(entry, [], {
-        execArgv: [...execArgv, ...nodeFlags(memoryBytes)],
+        execArgv: [...execArgv, ...nodeFlags(memoryBytes, canSpare?.(ampleBytes) === false)],
         // With a fixed threshold, glibc returns large buffers to the system instead of keeping them for reuse.
         env: { MALLOC_MMAP_THRESHOLD_: String(256 * 1024), ...env },
         stdio: ['ignore', 'ignore', 'inherit', 'ipc']
