@@ -54,22 +54,18 @@ t.test('every length of a torn tail leaves the whole batches before it', async t
   }
 })
 
-t.test('a flipped byte in the last batch is a torn tail; one before a sound batch is damage', async t => {
+t.test('after a kill any flipped byte is damage; after a loss of power the last batch may be torn', async t => {
   const { bytes, ends } = await killedLog()
-  for (let at = 8; at < bytes.length; at += 7) {
-    if (ends.some(end => at >= end && at < end + 16) || at < 16) continue // offset and term are not in the checksum
-    const { disk } = await killedLog()
-    const changed = bytes.slice()
-    changed[at]! ^= 0x40
-    disk.poke(path, changed)
-    const opened = await open(disk)
-    if (at >= ends[1]!) {
-      t.equal(opened.state, 'ready', `byte ${at}`)
-      if (opened.state === 'ready') {
-        t.equal(opened.log.logEndOffset, 5)
-        await opened.log.close()
-      }
-    } else t.equal(opened.state, 'damaged', `byte ${at}`)
+  for (let at = 0; at < bytes.length; at += 7) {
+    if ([0, ...ends].some(start => at >= start + 12 && at < start + 16)) continue // stamps.test.ts has the terms
+    const stateIn = async (boot: string): Promise<number | string> => {
+      const { disk } = await killedLog()
+      disk.poke(path, Buffer.concat([bytes.with(at, bytes[at]! ^ 0x40), new Uint8Array(at % 2 * 100)]))
+      const opened = await open(disk, boot)
+      return opened.state === 'ready' ? opened.log.logEndOffset : opened.state
+    }
+    t.equal(await stateIn('a'), 'damaged', `byte ${at}`)
+    if (at > ends[1]! + 21) t.equal(await stateIn('b'), 5, `byte ${at}`)
   }
 })
 

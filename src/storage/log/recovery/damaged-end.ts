@@ -11,7 +11,7 @@ import { LeaderEpochs } from '../leader-epochs.ts'
 import { offsetOfName, segmentPath } from '../segments/segment.ts'
 import { readCheckpoint } from './checkpoint.ts'
 import { epochsFormatVersion, epochsPath } from './recovery.ts'
-import { walkValidBatches } from './scan.ts'
+import { scanFile, walkValidBatches } from './scan.ts'
 
 export interface DamagedEnd {
   readonly endOffset: Offset
@@ -37,7 +37,11 @@ export async function endOfDamaged (disk: Disk, directory: string): Promise<Dama
     if (leaderEpochOf(batch, 0) !== lastTerm) lastTerm = undefined
     return base
   })
-  return await endsAt(disk, path, size) ? { endOffset: endOffset as Offset, lastTerm } : undefined
+  if (await endsAt(disk, path, size)) return { endOffset: endOffset as Offset, lastTerm }
+  const rest = { path, fromPosition: size, fromOffset: endOffset as Offset, toPosition: (await disk.stat(path))!.size }
+  const { isChanged } = await scanFile(disk, { ...rest, indexIntervalBytes: Infinity, proofDistance: 1 })
+  // The header of a changed batch cannot be trusted, but a log that has its first offset has all of it.
+  return isChanged && { endOffset: endOffset + 1 as Offset, lastTerm: undefined }
 }
 
 /** Whether a file has data just before this position, and none just after it. */

@@ -9,8 +9,8 @@
  * Closed segments were synced before the next one received writes, so they are trusted. In flush mode `os` the roll
  * does not wait for that sync, so the scan begins in the segment that holds the checkpoint's durable offset.
  *
- * Invalid bytes are a torn tail, and are truncated, only if they lie above the checkpoint and no valid batch of a later
- * write follows them. Anything else is damage, and the log is not opened, unless other replicas have the damaged
+ * Invalid bytes are a torn tail, and are truncated, only if they lie above the checkpoint and nothing shows that their
+ * write had finished. Anything else is damage, and the log is not opened, unless other replicas have the damaged
  * batches. After a clean close the file ends where the checkpoint says, and nothing is scanned.
  *
  * No checksum covers a batch's offset or term, and either can win an election. So offsets must be contiguous. Below the
@@ -436,6 +436,8 @@ async function recoverSegment (
   const isCut = result.mayBeUnsaved === true && options.hasOthers === true
   if (result.isMisstamped === true && !isCut && checkpoint !== undefined) fail('a batch has a wrong offset or term')
   if (result.batchAfterFault && !isCut) fail('invalid bytes are followed by a valid batch')
+  // A failed sync can leave holes in a write that was never acknowledged.
+  if (result.isChanged === true && !isCut && options.markedEnd === undefined) fail('the last batch has changed')
   const tearable = proof === Infinity && trusted !== undefined && base >= trusted.segmentBase
   if (next !== undefined && (result.fault || result.endOffset !== next) && !tearable) {
     fail(`the segment should reach offset ${next}`)

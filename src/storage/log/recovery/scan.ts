@@ -19,6 +19,7 @@ import {
 import { type LeaderEpoch, termLookup } from '../leader-epochs.ts'
 import { type Disk, type DiskFile, withFile } from '../../disk/disk.ts'
 import { readAt } from '../../disk/checked-file.ts'
+import { isWholeBatch } from './whole-batch.ts'
 
 export interface ScanRequest {
   /** The segment's log file. */
@@ -56,6 +57,8 @@ export interface ScanResult {
   readonly batchAfterFault: boolean
   /** Set if the invalid bytes are a whole batch with a wrong term or too high an offset, which no torn write leaves. */
   readonly isMisstamped?: true
+  /** Set if `proofDistance` is 1, and the invalid bytes are one whole batch, which no interrupted write leaves. */
+  readonly isChanged?: true
   /**
    * The data for the segment's indexes. About every `indexIntervalBytes`, the scan adds four numbers: the offset, the
    * file position, the largest timestamp so far, and that timestamp's offset.
@@ -75,6 +78,8 @@ export type Scan = (request: ScanRequest) => Promise<ScanResult>
 
 const windowBytes = 1 << 20
 const maxOffsetsInSegment = 2 ** 31
+/** More invalid bytes than this are not examined for a changed batch, because that needs them in memory. */
+const changedBytesMax = 8 << 20
 
 /** A sliding window over a file, which grows to hold the current batch. */
 class Window {
@@ -159,9 +164,14 @@ async function scanWindow (window: Window, request: ScanRequest): Promise<ScanRe
   }
   const found = { endPosition: position, endOffset: offset, index, terms, maxTimestamp, maxTimestampOffset }
   if (!fault || await isZeroToEnd(window, position)) return { ...found, fault: false, batchAfterFault: false }
+  const tailBytes = request.toPosition - position
+  const isChanged = request.proofDistance === 1 && tailBytes <= changedBytesMax &&
+    await window.need(position, tailBytes) > 0 &&
+    isWholeBatch(window.bytes.subarray(position - window.position), offset)
   return {
     ...found,
     ...isMisstamped && { isMisstamped },
+    ...isChanged && { isChanged },
     fault: true,
     batchAfterFault: await findValidBatch(window, position + request.proofDistance, offset, request.toPosition) >= 0
   }
