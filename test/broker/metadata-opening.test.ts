@@ -73,14 +73,15 @@ async function written (
   return { disk, logs, folder }
 }
 
-async function opened (logs: ReactorLogs, peers: readonly unknown[] = []): Promise<OpenedMetadata> {
+async function opened (logs: ReactorLogs, peers: readonly unknown[] = [], onLoss = () => {}): Promise<OpenedMetadata> {
   const opening = {
     config: { logSegmentBytes: 1 << 20, logIndexIntervalBytes: 4096 },
     membership: { metadataInitialVoters: founders(1), peers },
     registration: registration(1),
     logs,
     replicas: { state: (voters: MemberId[], owner: DerivedState) => new ReplicaState(votersOnly(voters), owner) },
-    logger: quiet
+    logger: quiet,
+    onLoss
   }
   return await openMetadata(opening as unknown as MetadataOpening)
 }
@@ -122,7 +123,11 @@ t.test('without any the log says too little: it is damaged', async t => {
   })
   const partitions = [3, 12].map(partition => logs.directory(topicId(7), partition))
   for (const directory of partitions) await disk.makeFolder(directory)
-  const { entries, log, lostEnd } = await opened(logs, [{}])
+  let losses = 0
+  const { entries, log, lostEnd } = await opened(logs, [{}], () => {
+    losses++
+  })
+  t.equal(losses, 1, 'which raises an alert')
   t.equal(entries.appliedEnd, 0, 'it comes again from the others')
   t.same(lostEnd, { lastTerm: 1, endOffset: 30 }, 'and may vote for one that has as much')
   t.same(entries.machine.held(), [[topicId(7), [12, 3]]], 'who may hold them no more removes them')

@@ -43,6 +43,8 @@ export interface MetadataOpening {
   readonly logs: ReactorLogs
   readonly replicas: ReplicaFactory
   readonly logger: Logger
+  /** Called if the log is missing or damaged, and must be copied from the other brokers. */
+  readonly onLoss: () => void
 }
 
 /**
@@ -50,7 +52,7 @@ export interface MetadataOpening {
  * @throws TooOld  if the log shows that this version of the broker must not start
  */
 export async function openMetadata (opening: MetadataOpening): Promise<OpenedMetadata> {
-  const { config, membership, registration, logs, logger } = opening
+  const { config, membership, registration, logs, logger, onLoss } = opening
   const hasOthers = membership.peers.length > 0
   const markers = logs.markers(metadataTopicId, 0)
   const folder = logs.directory(metadataTopicId, 0)
@@ -72,6 +74,7 @@ export async function openMetadata (opening: MetadataOpening): Promise<OpenedMet
       {},
       'metadata log is missing; fetching it again from the other brokers, and not voting until it is complete'
     )
+    onLoss()
     await markers.write('surely')
   }
   let opened = await open(opening)
@@ -80,6 +83,7 @@ export async function openMetadata (opening: MetadataOpening): Promise<OpenedMet
   if ('damage' in opened && hasOthers) {
     isNew = true
     logger.error({ ...opened.damage }, 'metadata log is damaged; fetching it again from the other brokers')
+    onLoss()
     lostEnd = await logs.giveUpDamaged(metadataTopicId, 0)
     opened = await open(opening)
   }
