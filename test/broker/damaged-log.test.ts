@@ -36,7 +36,7 @@ function logsOn (disk: FaultyDisk): ReactorLogs {
     clock,
     bootId: 'b',
     scans: { scan: undefined },
-    metrics: { observe: () => {} },
+    metrics: { add: () => {}, observe: () => {} },
     turn: () => 0,
     writeCacheBytes: 1 << 20,
     logger: quiet
@@ -270,6 +270,30 @@ async function vote (disk: FaultyDisk): Promise<void> {
     store.save('a-0', { term: 1 as Term, vote: 1 }, resolve)
   })
 }
+
+t.test('a replica whose other voters have left for good neither cuts its log nor waits for a repair', async t => {
+  const batch = batchOf(1, 100)
+  const places = { 'a committed record': 70, 'the last term': batch.length + 15 }
+  for (const [name, position] of Object.entries(places)) {
+    for (const voters of [members(1), members(1, 2, 3)]) {
+      const running = new FaultyDisk({ random: seededRandom(1) })
+      const directory = logsOn(running).directory('a', 0)
+      const host = await LogHost.open({ directory, disk: running, bootId: 'b', config: { flush: 'always' } })
+      await vote(running)
+      host.append(batch, 1)
+      await host.flush()
+      host.log.advanceHighWatermark(1 as Offset)
+      host.log.checkpoint(host)
+      await host.rest()
+      host.append(batch, 1)
+      await host.flush()
+      const disk = running.kill()
+      disk.decay(segmentPath(directory, 0 as Offset, 'log'), position, 64)
+      const told = await made(t, disk, logsOn(disk), { initial: members(1, 2, 3), voters })
+      t.same(told, [voters.length > 1 ? 'made' : 'partition quarantined: its log is damaged'], name)
+    }
+  }
+})
 
 t.test("a single broker's log is quarantined until it is given up, and its files then stay", async t => {
   for (const isMissing of [true, false]) {

@@ -7,12 +7,13 @@ import type { Message } from '../../../src/base/effect.ts'
 import type { ActorId, TopicId } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { borrowingDisk } from '../../../src/storage/disk/borrowing-disk.ts'
-import { HardStateStore } from '../../../src/storage/disk/hard-state-store.ts'
+import { HardStateStore, readVotedGroups } from '../../../src/storage/disk/hard-state-store.ts'
 import type { CheckTopics } from '../../../src/replication/replica/placement-messages.ts'
 import { Votes } from '../../../src/replication/replica/votes.ts'
 import { ActorSystem } from '../../../src/runtime/actors/actor-system.ts'
 import { FaultyDisk } from '../../storage/disk/faulty-disk.ts'
 import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
+import { ValuesCluster } from './values.ts'
 
 const votesId = 1 as ActorId
 const requesterId = 2 as ActorId
@@ -157,4 +158,19 @@ t.test('votes of deleted topics are dropped, once the metadata is known to be cu
   await scheduler.advance(61_000)
   t.ok(bytes() <= 4096)
   t.same([await found(), await found(metadataGroupKey)], [{ term: 5, vote: 3 }, { term: 6, vote: 3 }])
+})
+
+t.test('a replica saves a term that only its log knows, before it hears from anybody', async t => {
+  const cluster = new ValuesCluster()
+  t.teardown(async () => await cluster.close())
+  await cluster.append(1)
+  const node = cluster.followers[0]!
+  const { term } = node.replica
+  await node.stop()
+  await cluster.within(node.disk.remove('/data/meta/hard-state'))
+  cluster.links.apart.add(node.member)
+  node.start()
+  await cluster.run(100)
+  const saved = await cluster.within(readVotedGroups(node.disk, '/data/meta'))
+  t.same([...saved.values()], [{ term, vote: 0 }])
 })
