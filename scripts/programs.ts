@@ -159,6 +159,12 @@ export const trials: Readonly<Record<string, Program>> = {
     short: '--minutes 0 --cases kill-leader,partition-one,jobs-kills --messages 1000',
     needs: ['the right to mount', 'network namespaces']
   },
+  'client-defaults': {
+    about: 'cuts off and kills 20 leaders under four producers with their own defaults',
+    command: 'test/system/kafka-clients/defaults/run.ts',
+    short: '--kills 3',
+    needs: ['Go', 'Python']
+  },
   'half-failures': {
     about: 'stalls, freezes or cuts off one broker for good, and measures when four clients resume',
     command: 'test/system/kafka-clients/half-failures/run.ts',
@@ -276,6 +282,12 @@ export const trials: Readonly<Record<string, Program>> = {
     about: 'damages each file of a store and two survivors, and compares each recovery with a model',
     command: 'test/trials/damage/run.ts',
     short: '--pairs 40 --only ^\\w+.\\d*0\\b'
+  },
+  'damaged-replicas': {
+    about: "flips each field and removes each file of real brokers' logs, and reads them with kcat, Java and the SDK",
+    command: 'test/trials/damage/consumers/run.ts',
+    short: '--moment killed --round partitions',
+    needs: [...java, 'kcat']
   },
   salvage: {
     about: 'kills a broker under transactions, and compares each salvage with a restart',

@@ -12,6 +12,7 @@ import { type Case, faultsOf } from './replicas.ts'
 const cases: Case[] = [
   { log: 'orders', harm: 'partitionLeaderEpoch', moment: 'killed', victims: 'one of three' },
   { log: '__jobs', harm: 'baseOffset', moment: 'killed', victims: 'one of three' },
+  { log: 'orders', harm: 'crc', moment: 'killed without rest', victims: 'two of three' },
   { log: '__consumer_offsets', harm: 'folder', moment: 'stopped', victims: 'the only broker' },
   { log: 'metadata', harm: 'folder', moment: 'killed', victims: 'the only broker' },
   { log: 'metadata', harm: 'meta/identity', moment: 'stopped', victims: 'the only broker' }

@@ -1,9 +1,9 @@
 /**
  * Flips a header field or removes a kind of file in running, stopped or killed brokers, and reads everything back.
  *
- * Damage to one replica of three must cost nothing, even if another broker then fails. Damage to two of them, or to a
- * single broker, may also keep clients waiting, but only with an alert or a refused start. No response may ever lack,
- * change or renumber what was acknowledged.
+ * Damage to one replica of three must cost nothing, even if another broker then fails. Nor may a flipped field in two
+ * of them. A file that two have lost, or damage to a single broker, may keep clients waiting, but only with an alert or
+ * a refused start. No response may ever lack, change or renumber what was acknowledged.
  */
 import { dirname } from 'node:path'
 import { metadataGroupKey } from '../../../src/actors/controller/options.ts'
@@ -25,39 +25,25 @@ import { adjust, undoAll } from '../../sim/undo.ts'
 import { World } from '../../sim/world.ts'
 import { batchesIn } from './batches.ts'
 import { Cluster } from './cluster.ts'
+import { fields, files } from './harms.ts'
 
-/** A byte of each field of a batch's header. */
-const fields = {
-  baseOffset: 7,
-  batchLength: 11,
-  partitionLeaderEpoch: 15,
-  magic: 16,
-  crc: 20,
-  attributes: 22,
-  lastOffsetDelta: 26,
-  baseTimestamp: 34,
-  maxTimestamp: 42,
-  producerId: 50,
-  producerEpoch: 52,
-  baseSequence: 56,
-  recordCount: 60
-}
-const files = ['.log', '.index', '.timeindex', '.snapshot', '.rows', 'checkpoint', 'leader-epochs', 'folder'] as const
 const brokerFiles = ['meta/hard-state', 'meta/identity'] as const
 export const logs = ['orders', jobsTopic.name, groupsTopic.name, 'metadata'] as const
-export const moments = ['running', 'stopped', 'killed'] as const
+/** In the last, all brokers are killed before a checkpoint covers their last write. */
+export const moments = ['running', 'stopped', 'killed', 'killed without rest'] as const
 export const victims = ['one of three', 'two of three', 'the only broker'] as const
 
 export interface Case {
   readonly log: typeof logs[number]
-  readonly harm: keyof typeof fields | typeof files[number] | typeof brokerFiles[number]
+  readonly harm: keyof typeof fields | typeof files[number] | '.rows' | typeof brokerFiles[number]
   readonly moment: typeof moments[number]
   readonly victims: typeof victims[number]
 }
 
 export const harmsOf = (log: Case['log']): Array<Case['harm']> => [
   ...Object.keys(fields) as Array<keyof typeof fields>,
-  ...files.filter(file => file !== '.rows' || log === jobsTopic.name),
+  ...files,
+  ...log === jobsTopic.name ? ['.rows' as const] : [],
   ...log === 'metadata' ? brokerFiles : []
 ]
 
@@ -90,26 +76,32 @@ class Run {
     this.#cluster = new Cluster(new World(seed), size, config, new MemoryStore(() => 0))
   }
 
+  get #isSudden (): boolean {
+    return this.#case.moment === 'killed without rest'
+  }
+
   play (): string[] {
     const [cluster, { moment, victims }] = [this.#cluster, this.#case]
     const harmed = cluster.brokers.slice(0, victims === 'two of three' ? 2 : 1)
     cluster.start()
     cluster.pass(restMs)
-    this.#write()
+    this.#write(restMs)
     // A clean stop leaves each kind of file, and the next term.
     this.#stop(cluster.brokers)
     cluster.start()
-    this.#write()
     const folder = `${dataDir}/topics/${this.#folderName()}`
-    if (moment === 'stopped') this.#stop(harmed)
-    if (moment === 'killed') { for (const broker of harmed) broker.kill() }
-    if (moment !== 'running' && victims === 'one of three') this.#write()
+    const isSudden = this.#isSudden
+    const ended = isSudden ? cluster.brokers : harmed
+    this.#write(isSudden ? 0 : restMs)
+    if (moment === 'stopped') this.#stop(ended)
+    else if (moment !== 'running') { for (const broker of ended) broker.kill() }
+    if (moment !== 'running' && !isSudden && victims === 'one of three') this.#write(restMs)
     for (const broker of harmed) this.#harm(broker, folder)
     if (moment === 'running') {
       this.#read('while it runs')
       for (const broker of harmed) broker.kill()
     }
-    for (const broker of harmed) broker.start()
+    for (const broker of ended) broker.start()
     cluster.pass(restMs)
     this.#read('after the start')
     if (victims === 'one of three' && this.#case.harm !== 'meta/identity') {
@@ -126,7 +118,7 @@ class Run {
     }
   }
 
-  #write (): void {
+  #write (pauseMs: number): void {
     const cluster = this.#cluster
     const [orders, queue] = [cluster.caller('orders', groupId), cluster.caller(jobsTopic.name)]
     cluster.complete('everything is acknowledged', async () => {
@@ -151,7 +143,7 @@ class Run {
         })
       }
     })
-    cluster.pass(restMs)
+    cluster.pass(pauseMs)
   }
 
   #folderName (): string {
@@ -197,6 +189,8 @@ class Run {
         for (; world.nowMs < endMs; await caller.pause(200)) {
           const found = await read(name === 'offset' ? this.#cluster.caller(topic, groupId) : caller, this.#reads)
           if (found === undefined) continue
+          // A broker that was killed without a rest learns from the next controller that the newest topic is committed.
+          if (name === 'topics' && this.#isSudden && found === this.#topics.slice(0, -1).join()) continue
           if (found !== expected) this.#faults.push(`${when}, the ${name} are "${found}"`)
           return waiting.delete(name)
         }
@@ -208,7 +202,9 @@ class Run {
       world.noted('start-failed', broker.number) + broker.metric(metrics.quarantinedPartitions) +
         broker.metric(metrics.damagedSegments) > 0
     )
-    const mayWait = this.#case.victims !== 'one of three' && this.#hadAlert
+    const { victims, harm } = this.#case
+    const mayWait = this.#hadAlert &&
+      (victims === 'the only broker' || (victims === 'two of three' && !(harm in fields)))
     if (waiting.size > 0 && !mayWait) this.#faults.push(`${when}, nobody serves the ${[...waiting].join(', ')}`)
     // The jobs return to their tube.
     this.#cluster.pass(restMs)
