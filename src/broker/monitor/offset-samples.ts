@@ -179,7 +179,8 @@ export class LagTracker {
       const known = this.#ends.get(topic) ?? []
       ends.set(topic, known)
       for (const [index, same] of Map.groupBy(readers.flatMap(({ partitions }) => partitions), ({ index }) => index)) {
-        const { start, end } = same[0]!
+        // The leader may have responded for only some of the groups.
+        const { start, end } = same.find(({ end }) => end !== undefined) ?? same[0]!
         if (end === undefined) continue
         known[index] ??= new PartitionEnds(start)
         const unread = same.reduce((oldest, { lag, finished = 0 }) => Math.min(oldest, end - lag! - finished), end)

@@ -41,6 +41,19 @@ t.test('a backlog predates the first reading: the log tells its age, once', asyn
   t.same(asked, [5])
 })
 
+t.test("a partition's leader has responded for the second of two groups only", async t => {
+  const groups = [{}, { end: 10, lag: 5 }].map((known, at) => (
+    {
+      groupId: `g${at}`,
+      members: 1,
+      idleMs: 0,
+      topics: [{ topic: 't', partitions: [{ index: 0, committed: 5, ...known }] }]
+    }
+  ))
+  const readings = await new LagTracker(60_000).read(groups, 0, () => undefined)
+  t.same([...readings.values()].map(({ lag }) => lag), [NaN, 5])
+})
+
 t.test('the log does not tell, or has a future time: the age is unknown, and has a lower bound', async t => {
   for (const time of [undefined, 3600]) {
     const { read, sampleAt } = watching(() => time)
