@@ -46,7 +46,7 @@ const cacheFlags = [
   ...['--performance-read-cache-size', `${readCacheMiB}MiB`]
 ]
 /** The fixed part is what a broker plans for its process. It includes some 60 MiB of the executable's pages. */
-const keptMiBMax = ({ threads, hasTls }: Round): number => 112 + (hasTls ? 45 : 42) * threads
+const keptMiBMax = ({ threads, hasTls }: Round): number => 112 + 42 * threads + (hasTls ? 8 + 3 * threads : 0)
 export const roundMsMax = 600_000
 
 /** @param checkout  the one whose broker and SDK run */
