@@ -79,11 +79,21 @@ t.test('a broker with three threads', async t => {
   })
 
   await t.test('a partition that stays without a leader is reported with the next step', async t => {
-    const brokers = new Brokers(cutterOf(t, broker).io, {})
+    const stop = new AbortController()
+    const onWarning = (text: string): void => stop.abort(new Error(text))
+    const brokers = new Brokers(cutterOf(t, broker).io, { signal: stop.signal, onWarning })
     const [located] = (await brokers.describe(noCut)).partitions.values()
     const reads = new ReplicaReads(brokers, { ...located!, broker: -1 }, 1)
     t.intercept(clusterWaits, 'holderMs', { value: 0 })
-    await t.rejects(reads.send({ offset: 0, maxBytes: 0 }), { message: /no leader; .* --exclude, .*#rebuild-a-topic$/ })
+    await t.rejects(reads.send({ offset: 0, maxBytes: 0 }), {
+      message: /no leader; .* --exclude, .*#without-other-replicas .*#rebuild-a-topic$/
+    })
+    t.intercept(clusterWaits, 'quietMs', { value: 0 })
+    const waiting = brokers.retrying(
+      60_000,
+      async () => await brokers.request(-1, apis.backupStep, { cutId: 1, step: 'hold' })
+    )
+    await t.rejects(waiting, { message: 'waiting up to 60 s: there is no leader' })
   })
 
   await t.test('invalid requests', async t => {

@@ -27,6 +27,8 @@ import { batchOf, LogHost } from '../storage/log/kit.ts'
 
 const members = (...ids: number[]): MemberId[] => ids as MemberId[]
 const quiet = { info: () => {}, warn: () => {}, error: () => {} }
+/** The fields of the last warning or error about a partition. */
+let logged: Record<string, unknown> = {}
 
 function logsOn (disk: FaultyDisk): ReactorLogs {
   const clock = { monotonicMs: () => 0, wallMs: () => 0 }
@@ -95,7 +97,16 @@ async function made (
     coordinators: async () => await import('../../src/broker/partitions/coordinator-shards.ts'),
     metrics: { add: () => {}, set: () => {} },
     topics: { of: () => ({ add: () => {} }) },
-    logger: { ...quiet, error: (_fields: unknown, text: string) => told.push(text) },
+    logger: {
+      ...quiet,
+      warn: (fields: typeof logged) => {
+        logged = fields
+      },
+      error: (fields: typeof logged, text: string) => {
+        logged = fields
+        told.push(text)
+      }
+    },
     replicas: {
       state: (voters: MemberId[], owner: DerivedState) => new ReplicaState(votersOnly(voters), owner),
       make: (_group: unknown, _log: unknown, _state: unknown, { acceptsLoss }: { acceptsLoss: () => boolean }) => {
@@ -302,9 +313,13 @@ t.test("a single broker's log is quarantined until it is given up, and its files
       await made(t, disk, logs, { initial: members(1), voters: members(1) }, true, undefined, true)
     await vote(disk)
     if (isMissing) await disk.removeFolder('/d/topics/a-0')
-    for (const start of ['first', 'second']) t.match(await make(), [isMissing ? /is missing/ : /is damaged/], start)
+    for (const start of ['first', 'second']) {
+      t.match(await make(), [isMissing ? /is missing; put its folder back/ : /is damaged/], start)
+    }
+    if (isMissing) t.has(logged, { folder: '/d/topics/a-0' })
     await logs.markers('a', 0).writeVerdict('givenUp')
     t.same(await make(), ['made'])
+    t.equal(logged.kept, isMissing ? undefined : '/d/topics/a-0.damaged')
     t.same((await disk.list('/d/topics')).toSorted(), isMissing ? ['a-0'] : ['a-0', 'a-0.damaged'])
   }
 })

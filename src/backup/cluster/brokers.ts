@@ -22,6 +22,8 @@ export const clusterWaits = {
   holderMs: 5000,
   /** For the first leader of a topic that was created during a cut. Transactions are paused meanwhile. */
   newTopicMs: 1000,
+  /** Before it says what it waits for. An ordinary election is over by then. */
+  quietMs: 5000,
   retry: { firstMs: 20, msMax: 1000 },
   /** Between two cuts. */
   repeat: { firstMs: 1000, msMax: 8000 }
@@ -74,7 +76,8 @@ const reasons: Readonly<Record<number, string>> = {
 
 export const leaderlessAdvice =
   'if a partition stays without a leader, start its brokers; if they have lost its data, ' +
-  'leave its topic out with --exclude, and see docs/operations/damaged-data.md#rebuild-a-topic'
+  'leave its topic out with --exclude, and see docs/operations/damaged-data.md#without-other-replicas for a single ' +
+  'broker, or docs/operations/damaged-data.md#rebuild-a-topic'
 
 export const reasonOf = (broker: number, errorCode: number): string =>
   `broker ${broker} ${reasons[errorCode] ?? `responded with ${errorName(errorCode)}`}`
@@ -207,7 +210,7 @@ export class Brokers {
   /** Repeats `attempt` while it throws {@link Unavailable}, for `waitMs` after its first failure. */
   async retrying<Result> (waitMs: number, attempt: (isRetry: boolean) => Promise<Result>): Promise<Result> {
     const { clock, random } = this.io
-    let untilMs: number | undefined
+    let sinceMs: number | undefined
     for (let failures = 1;; failures++) {
       this.#signal?.throwIfAborted()
       try {
@@ -215,7 +218,10 @@ export class Brokers {
       } catch (error) {
         // A lost hold never returns.
         if (!(error instanceof Unavailable) || error.errorCode === ErrorCode.RESOURCE_NOT_FOUND) throw error
-        if (clock.monotonicMs() >= (untilMs ??= clock.monotonicMs() + waitMs)) throw error
+        sinceMs ??= clock.monotonicMs()
+        const waitedMs = clock.monotonicMs() - sinceMs
+        if (waitedMs >= waitMs) throw error
+        if (waitedMs >= clusterWaits.quietMs) this.warnOnce('', `waiting up to ${waitMs / 1000} s: ${error.message}`)
       }
       await this.io.sleep(backOffMs(clusterWaits.retry, failures, random), this.#signal)
     }

@@ -33,7 +33,8 @@ const repairObstacles = {
 export type Obstacle = keyof typeof obstacles
 const obstacles = {
   damaged: 'its log is damaged',
-  missing: 'its log is missing; see docs/operations/damaged-data.md#the-whole-partition',
+  missing: 'its log is missing; put its folder back and restart the broker, or see ' +
+    'docs/operations/damaged-data.md#without-other-replicas',
   diverged: 'its leader lacks committed records that this replica has; see ' +
     'docs/operations/damaged-data.md#if-replicas-disagree'
 }
@@ -71,10 +72,10 @@ export class PartitionReports {
     logger.error({ topic, partition, ...damage }, 'log is damaged; fetching it again from the other replicas')
   }
 
-  /** @param kept  the folder that has the log's files */
-  logSetAside ({ topic, partition }: PartitionSpec, verdict: 'diverged' | 'givenUp', kept: string): void {
+  /** @param kept  the folder that has the log's files, if there were any */
+  logSetAside ({ topic, partition }: PartitionSpec, verdict: 'diverged' | 'givenUp', kept: string | undefined): void {
     const { logger, metrics: counters } = this.#options
-    if (verdict === 'givenUp') return logger.warn({ topic, partition, kept }, 'set aside a log that was given up')
+    if (verdict === 'givenUp') return logger.warn({ topic, partition, kept }, 'a log was given up, and begins again')
     counters.add(metrics.damagedSegments)
     logger.error({ topic, partition, kept }, `set a log aside, because ${obstacles.diverged}`)
   }

@@ -62,7 +62,7 @@ const printed = [
   'docs/operations/damaged-data.md#if-no-copy-is-intact',
   'docs/operations/damaged-data.md#if-replicas-disagree',
   'docs/operations/damaged-data.md#replace-one-replica',
-  'docs/operations/damaged-data.md#the-whole-partition',
+  'docs/operations/damaged-data.md#without-other-replicas',
   'docs/operations/damaged-data.md#rebuild-a-topic',
   'docs/operations/disasters.md',
   'docs/operations/folder-copy.md',
