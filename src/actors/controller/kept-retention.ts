@@ -15,7 +15,7 @@ const defaultNames = { retentionMs: 'log.retention.ms', retentionBytes: 'log.ret
 
 type Options = Pick<
   ControllerOptions,
-  'entries' | 'registration' | 'lacksRetention' | 'endsOffsetsRetention' | 'nodeId' | 'member' | 'founders'
+  'entries' | 'registration' | 'lacksRetention' | 'endsOffsetsRetention' | 'nodeId' | 'member' | 'founders' | 'info'
 >
 
 export class KeptRetention {
@@ -42,7 +42,7 @@ export class KeptRetention {
 
   /** Call it when the registrations may have changed. Returns whether the defaults of topics have changed. */
   update (): boolean {
-    const { entries, registration, lacksRetention = [], endsOffsetsRetention = false, member } = this.#options
+    const { entries, registration, lacksRetention = [], endsOffsetsRetention = false, member, info } = this.#options
     if (registration.retention === undefined) return false
     const kept = longestRegistered(this.#registered())
     const own = { ...registration.retention }
@@ -60,6 +60,9 @@ export class KeptRetention {
     }
     const hasChanged = JSON.stringify(defaults) !== JSON.stringify(this.#defaults)
     this.#defaults = defaults
+    if (hasChanged) {
+      info({ overrides: defaults }, "the cluster's default retention applies; see ringmq cluster defaults")
+    }
     return hasChanged
   }
 

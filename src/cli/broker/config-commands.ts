@@ -7,6 +7,7 @@ import { checkInterfaces } from '../../broker/main/check-interfaces.ts'
 import { sizeBroker, thisMachine } from '../../broker/main/sizing.ts'
 import { type BrokerFlags, givenFlags, loadBrokerConfig } from './broker-command.ts'
 import { readConfigFile } from '../client-session.ts'
+import { commandLine } from '../command-line.ts'
 import { usageError } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
@@ -18,6 +19,9 @@ interface Loaded {
   /** The source of each setting that was given, by setting name. */
   readonly given: ReadonlyMap<string, string>
 }
+
+/** If one of these is left out, the value in the cluster's metadata applies, which this command does not read. */
+const remembered = new Set(['log.retention_ms', 'log.retention_bytes', 'offsets.retention_minutes'])
 
 /** @throws ConfigError  lists all errors in the file */
 export function checkConfig (path: string, flags: BrokerFlags): void {
@@ -36,9 +40,16 @@ export async function showConfig (flags: BrokerFlags): Promise<void> {
   }))
   if (flags.json === true) return printJson(shown)
   const table = new Table(['setting', 'value', 'from'])
-  for (const { key, value, unit, from } of shown) table.push([key, asWritten(value, unit), from])
+  for (const { key, value, unit, from } of shown) {
+    table.push([
+      key,
+      asWritten(value, unit),
+      from === 'default' && remembered.has(key) ? 'default, or remembered' : from
+    ])
+  }
   console.log(table.toString())
   if (interfaces === undefined) return
+  printLine(`a cluster remembers a retention that it was once given; see ${commandLine('cluster defaults')}`)
   const uses = new Table([`private interface of Node.js ${process.versions.node}`, 'state', 'reason'])
   for (const { name, state, reason = '' } of interfaces) uses.push([name, state, reason])
   console.log(uses.toString())

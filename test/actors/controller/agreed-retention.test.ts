@@ -101,6 +101,7 @@ t.test('all brokers restart without their settings, and are then given shorter o
   for (const id of [3, 2, 1]) restart(id)
   t.has([settings(), offsets()], [long, 30 * dayMs])
   t.has(withInherited({}, cluster.node(1).image!), { 'retention.ms': '9000' }, 'clients are told')
+  t.match(cluster.node(1).notes.join(), /the cluster's default retention applies/)
   const shorter = { ...broker(short), offsetsRetentionMs: dayMs }
   for (const id of [1, 2]) restart(id, shorter)
   t.has([settings(), offsets()], [long, 30 * dayMs])

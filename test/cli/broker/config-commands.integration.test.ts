@@ -105,6 +105,7 @@ t.test('show says where each value comes from, in a form that a file takes', asy
   t.equal(code, 0)
   t.match(stdout, /│ performance\.write_cache_size +│ 32MiB +│ \S+:3 +│/)
   t.match(stdout, /│ log\.flush_interval_ms +│ 90s +│/)
+  t.match(stdout, /│ log\.retention_ms +│ 7d +│ default, or remembered .* cluster defaults/s)
 })
 
 t.test("the image's folder holds the data, and the file names an empty one", async t => {
