@@ -33,7 +33,11 @@ export function addUserCommands (program: Command): void {
     commands => commands.changePassword
   ))
     .option('--disconnect', "close the user's connections, as after a leak")
-    .option('--keep-connections', 'leave them open, as for a rotation; one of these two flags is required')
+    .option('--keep-connections', 'leave them open; one of these two flags is required')
+    .addHelpText(
+      'after',
+      '\nEither way, running clients with the old password fail as soon as they need another connection.'
+    )
   add('list', 'list the users', ['list'], commands => commands.listUsers)
   add(
     'delete <name>',

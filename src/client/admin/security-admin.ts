@@ -39,8 +39,8 @@ export interface UserOptions {
   /** The number of PBKDF2 iterations, from 4,096, which is the default, to 16,384. */
   readonly iterations?: number | undefined
   /**
-   * Whether to close the user's open connections: true after a leak, and false for a rotation. It is required if the
-   * user exists. Kafka ignores it.
+   * Whether to close the user's open connections, as after a leak. It is required if the user exists. Kafka ignores it.
+   * Either way, running clients with the old password fail as soon as they need another connection.
    */
   readonly disconnect?: boolean | undefined
 }

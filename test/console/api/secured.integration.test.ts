@@ -17,6 +17,8 @@ t.test('a user gets what the ACLs allow, and learns which right is missing', asy
   await ok('POST /topics', { name: 'secret', partitions: 3, replicas: 1 })
   await ok('PUT /users/a%2Fb', { password: 'a long password' })
   t.equal((await api('PUT /users/a%2Fb', { password: 'another password' })).status, 400, 'disconnect is required')
+  t.equal((await api('PUT /users/a%2Fb', { password: 'other', exists: false })).status, 409)
+  t.equal((await api('PUT /users/gone', { password: 'other', disconnect: true, exists: true })).status, 404)
   const right = { operation: 'Write', resourceType: 'Topic', resourceName: 'orders' }
   const acls = [{ principal: 'User:ab', ...right, permission: 'deny' }]
   t.equal((await api('POST /acls', { acls })).status, 404, 'a denial for an unknown user')

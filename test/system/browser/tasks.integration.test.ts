@@ -7,7 +7,7 @@ import type { Locator } from 'playwright-core'
 import t, { type Test } from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { blockGroup } from '../../broker/monitor/blocked-group.ts'
-import { until } from '../../support/until.ts'
+import { eventually, until } from '../../support/until.ts'
 import { needsChromium, phone, Tab } from './kit.ts'
 import { openScene, type Scene } from './scene.ts'
 
@@ -384,6 +384,33 @@ const tasks: Record<string, Task> = {
     await alice.control('Log out').click()
     await alice.control('Log in').waitFor()
     await alice.audit()
+  },
+
+  async 'denies a prefix, and neither replaces a user nor brings one back' (t, { tab, client }) {
+    const [admin, principal] = [client.admin(), 'User:bob']
+    await admin.setUser('bob', { password: 'first' })
+    await admin.createAcls([{ principal, operation: 'Read', resourceType: 'Group', resourceName: 'all*' }])
+    tab.expectError(/status of 40[49] .*\/api\/v1\/users\/bob$/)
+    await tab.go('Access', 'Add user')
+    await tab.fill({ Name: 'bob', Password: 'second' })
+    await t.rejects(tab.submit('Add'), /The user bob exists already/)
+    await tab.control('Back').click()
+    await tab.control('Grant rights to bob').click()
+    await tab.action.getByLabel('Permission').selectOption('deny')
+    await tab.fill({ 'Resource name': 'ord*' })
+    await tab.submit('Add')
+    const denials = async () => await admin.listAcls({ principal, permission: 'deny' })
+    await eventually(t, denials, [{ resourceName: 'ord', patternType: 'prefixed' }])
+    await tab.control('Delete bob').click()
+    await tab.action.getByText('Group all* (literal)').waitFor()
+    t.notMatch(await tab.action.getByRole('table').innerText(), 'deny')
+    await tab.control('Back').click()
+    await tab.control('Password of bob').click()
+    await tab.fill({ 'New password': 'third' })
+    await tab.action.getByLabel('Open connections').selectOption('keep')
+    await admin.deleteUser('bob')
+    await t.rejects(tab.submit('Change password'), /There is no user bob/)
+    await tab.control('Back').click()
   },
 
   async 'shows hostile messages, names and errors as text' (t, { tab, client, createTopic, buryJob }) {

@@ -7,7 +7,7 @@ import { check } from '../../../client/errors/broker-error.ts'
 import { explainAccess } from '../../../protocol/apis/explain-access.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { pageOf } from '../paging.ts'
-import { invalid } from '../problem.ts'
+import { conflict, invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/access.ts'
 
@@ -18,7 +18,14 @@ export const accessRoutes = [
     return { ...pageOf(await admin(context).listUsers(), ({ name }) => name, query), incomplete: [] }
   }),
 
-  route(schemas.setUser, async (context, { params, body }) => await admin(context).setUser(params.name, body)),
+  route(schemas.setUser, async (context, { params: { name }, body: { exists, ...options } }) => {
+    if (exists !== undefined && exists !== (await admin(context).listUsers()).some(user => user.name === name)) {
+      throw exists
+        ? notFound(`there is no user ${name}`, 'RESOURCE_NOT_FOUND')
+        : conflict('DUPLICATE_RESOURCE', `the user ${name} exists already`)
+    }
+    await admin(context).setUser(name, options)
+  }),
 
   route(schemas.deleteUser, async (context, { params }) => {
     await admin(context).deleteUser(params.name, context.caller.principal)

@@ -31,7 +31,8 @@ export const setUser = endpoint({
     password: text(1),
     mechanisms: v.optional(v.pipe(v.array(mechanism), v.minLength(1), v.maxLength(2))),
     iterations: v.optional(whole(4096, 16_384)),
-    disconnect: v.optional(doc(v.boolean(), "Whether to close the user's connections. Required if the user exists."))
+    disconnect: v.optional(doc(v.boolean(), "Whether to close the user's connections. Required if the user exists.")),
+    exists: v.optional(doc(v.boolean(), 'With true, an unknown user is refused, and with false, an existing one.'))
   })
 })
 

@@ -27,20 +27,22 @@ const operations = [
 const resourceTypes = ['Topic', 'Group', 'Tube', ['TransactionalId', 'Transactional id'], 'Cluster'] as const
 const tubePrefix = ':tube:'
 
+type Resource = Pick<Acl, 'resourceType' | 'resourceName'>
+
 /** Maps form values to an ACL resource. Kafka's ACLs have no type for tubes, so a tube is the topic `:tube:NAME`. */
-function resourceOf (
-  { type = 'Topic', name = '*', prefixed }: Values
-): Pick<Acl, 'resourceType' | 'resourceName' | 'patternType'> {
-  const patternType = prefixed === undefined ? 'literal' : 'prefixed'
-  if (type === 'Cluster') return { resourceType: type, resourceName: 'kafka-cluster', patternType: 'literal' }
-  if (type !== 'Tube') return { resourceType: type as Acl['resourceType'], resourceName: name, patternType }
-  return {
-    resourceType: 'Topic',
-    ...name === '*'
-      ? { resourceName: tubePrefix, patternType: 'prefixed' }
-      : { resourceName: tubePrefix + name, patternType }
-  }
+function resourceOf ({ type = 'Topic', name = '*' }: Values): Resource {
+  if (type === 'Cluster') return { resourceType: type, resourceName: 'kafka-cluster' }
+  if (type === 'Tube') return { resourceType: 'Topic', resourceName: tubePrefix + name }
+  return { resourceType: type as Acl['resourceType'], resourceName: name }
 }
+
+const endsInStar = (name: string): boolean => name !== '*' && name.endsWith('*')
+
+/** A star at the end of a name makes it a prefix, as on the command line. */
+const patternOf = ({ resourceType, resourceName }: Resource): Resource & Pick<Acl, 'patternType'> =>
+  endsInStar(resourceName)
+    ? { resourceType, resourceName: resourceName.slice(0, -1), patternType: 'prefixed' }
+    : { resourceType, resourceName, patternType: 'literal' }
 
 const principalOf = (name: string): string => name.includes(':') ? name : `User:${name}`
 
@@ -112,7 +114,7 @@ function resourceText ({ resourceType, resourceName, patternType }: Acl): string
   if (resourceType === 'Cluster') return 'Cluster'
   const isTube = resourceType === 'Topic' && resourceName.startsWith(tubePrefix)
   return `${isTube ? `Tube ${resourceName.slice(tubePrefix.length)}` : `${resourceType} ${resourceName}`}${
-    patternType === 'prefixed' ? '*' : ''
+    patternType === 'prefixed' ? '*' : endsInStar(resourceName) ? ' (literal)' : ''
   }`
 }
 
@@ -123,7 +125,7 @@ export function AddAcl ({ principal, topic }: { principal?: string, topic?: stri
     return chosen.map(operation => ({
       principal: principalOf(values.principal!),
       operation,
-      ...resourceOf(values),
+      ...patternOf(resourceOf(values)),
       permission,
       host: values.host ?? '*'
     }))
@@ -145,9 +147,13 @@ export function AddAcl ({ principal, topic }: { principal?: string, topic?: stri
         <Row>
           <Select name='type' label='Resource type' options={resourceTypes} />
           {type !== 'Cluster' &&
-            <Input name='name' label='Resource name' initial={topic} required hint='* means all.' />}
+            <Input
+              name='name'
+              label='Resource name'
+              initial={topic}
+              required
+              hint='* means all, and shop-* is a prefix.' />}
         </Row>
-        {type !== 'Cluster' && <Checkbox name='prefixed' label='Apply to all names with this prefix' />}
         <fieldset>
           <legend>Operations</legend>
           {operations.map(operation =>

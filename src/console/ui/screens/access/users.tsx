@@ -53,7 +53,8 @@ function AddUser ({ existing }: { existing: readonly string[] }): VNode {
     title='Add a user'
     submit='Add'
     needs={onCluster('Alter')}
-    call={({ name, password }) => api('PUT /users/:name', { name: name!, body: { password: password! } })}
+    call={({ name, password }) =>
+      api('PUT /users/:name', { name: name!, body: { password: password!, exists: false } })}
     done={(_result, { name }) => `Added ${name}. Choose “Grant” to give it rights.`}>
     {({ name = '' }) =>
       <>
@@ -71,14 +72,18 @@ function ChangePassword ({ name }: { name: string }): VNode {
     submit='Change password'
     needs={onCluster('Alter')}
     call={({ password, disconnect }) =>
-      api('PUT /users/:name', { name, body: { password: password!, disconnect: disconnect === 'close' } })}
+      api('PUT /users/:name', {
+        name,
+        body: { password: password!, disconnect: disconnect === 'close', exists: true }
+      })}
     done={() => `Changed the password of ${name}.`}>
     <Input name='password' label='New password' type='password' autocomplete='new-password' required />
     <Select
       name='disconnect'
       label='Open connections'
+      hint='Either way, running clients with the old password fail as soon as they need another connection.'
       required
-      options={[['', 'Choose…'], ['close', 'Close them, as after a leak'], ['keep', 'Keep them, as for a rotation']]} />
+      options={[['', 'Choose…'], ['close', 'Close them, as after a leak'], ['keep', 'Leave them open']]} />
   </Action>
 }
 
@@ -89,8 +94,8 @@ function DeleteUser ({ name }: { name: string }): VNode {
     isDestructive
     needs={onCluster('Alter')}
     call={() => api('DELETE /users/:name', { name })}
-    preview={() => api('GET /acls', { query: { principal: `User:${name}` } })}
-    showPreview={({ items }) => <AclTable acls={items} empty={<p>The user has no ACLs.</p>} />}
+    preview={() => api('GET /acls', { query: { principal: `User:${name}`, permission: 'allow' } })}
+    showPreview={({ items }) => <AclTable acls={items} empty={<p>The user has no grants.</p>} />}
     done={() => `Deleted ${name}.`}>
     <p>The user loses its login and its grants. Its denials and quotas stay, and apply to a new user of this name.</p>
   </Action>
