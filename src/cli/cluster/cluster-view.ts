@@ -211,7 +211,7 @@ export function placementLines (placement: PlacementStatus, target: TargetFlags)
     lines.push(
       `${plural(topics.length, 'topic')} with only one replica: ${topics.slice(0, rowsMax).join(', ')}`,
       ...more(topics.length),
-      `to add replicas, see ${command(' --replicas 3')}`
+      `topics grow by themselves unless their replicas were chosen; for any that stay, see ${command(' --replicas 3')}`
     )
   }
   return lines

@@ -1,6 +1,7 @@
 /** Implements `topic create`, `alter`, `list`, `describe` and `delete`. */
 import { CliError, exitCode } from '../failure.ts'
 import { RingMQError } from '../../client/errors/error.ts'
+import { fewestReplicas } from '../../protocol/domain/placement/risks.ts'
 import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import { tieringSetting } from '../../config/tiering.ts'
 import { topicSettings } from '../../config/topic-config.ts'
@@ -42,7 +43,7 @@ async function warnOfOtherShape ({ config, given, cluster }: Session): Promise<v
   if (!given.has('partitions') && !given.has('replicas')) return
   const [topic] = await cluster.existingTopics([config.topic]).catch(() => [])
   if (topic === undefined) return
-  const counts = { partitions: topic.partitions.length, replicas: topic.partitions[0]?.replicas.length ?? 0 }
+  const counts = { partitions: topic.partitions.length, replicas: fewestReplicas(topic.partitions) }
   for (const name of ['partitions', 'replicas'] as const) {
     if (!given.has(name) || counts[name] >= config[name]) continue
     printWarning(`--${name} was not applied; topic ${topic.name} keeps ${plural(counts[name], name.slice(0, -1))}`)
@@ -138,7 +139,7 @@ export async function listTopics ({ config, cluster }: Session, { json, internal
         id,
         internal,
         partitions: partitions.length,
-        replicas: partitions[0]?.replicas.length ?? 0,
+        replicas: fewestReplicas(partitions),
         localBytes: totals.get(name)
       }))
     )
@@ -149,7 +150,9 @@ export async function listTopics ({ config, cluster }: Session, { json, internal
   } else {
     const table = new Table(['topic', 'partitions', 'replicas', 'id', 'on disk'])
     for (const { name, partitions, id } of topics) {
-      table.push([name, partitions.length, partitions[0]?.replicas.length ?? 0, id, sizeAsText(totals.get(name))])
+      const least = fewestReplicas(partitions)
+      const replicas = partitions.every(({ replicas }) => replicas.length === least) ? least : `${least} or more`
+      table.push([name, partitions.length, replicas, id, sizeAsText(totals.get(name))])
     }
     console.log(table.toString())
   }

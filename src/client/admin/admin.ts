@@ -2,6 +2,7 @@
 import { copyArgument } from '../../base/copy-argument.ts'
 import { isUint8Array } from '../../base/host/realms.ts'
 import type { Silence } from '../../protocol/domain/alert.ts'
+import { fewestReplicas } from '../../protocol/domain/placement/risks.ts'
 import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import { groupChangeWarnings, topicChangeWarnings } from './settings-without-effect.ts'
 import { withoutUnit } from '../../config/topic-config.ts'
@@ -48,7 +49,7 @@ export interface TopicSummary {
   readonly name: string
   /** The number of partitions. */
   readonly partitions: number
-  /** The replication factor. */
+  /** The replication factor, or the lowest one if the partitions differ. */
   readonly replicas: number
 }
 
@@ -152,7 +153,7 @@ export class Admin {
       .map(({ name, partitions }) => ({
         name,
         partitions: partitions.length,
-        replicas: partitions[0]?.replicas.length ?? 0
+        replicas: fewestReplicas(partitions)
       }))
   }
 
@@ -170,7 +171,7 @@ export class Admin {
       return {
         name,
         id,
-        replicas: partitions[0]?.replicas.length ?? 0,
+        replicas: fewestReplicas(partitions),
         partitions: partitions.map(partition => ({
           ...partition,
           leader: leadingBroker(partition),

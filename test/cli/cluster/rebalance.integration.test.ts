@@ -42,7 +42,10 @@ t.test('a plan is shown, throttled, cancelled and run', async t => {
       'rack_exposed_partitions{topic="orders"} 1'
     )
   )
-  t.match((await run('status')).stdout, /would stop 1 partition.*orders.*only one replica: single.*--replicas 3/s)
+  t.match(
+    (await run('status')).stdout,
+    /would stop 1 partition.*orders.*only one replica: single.*by themselves.*--replicas 3/s
+  )
   t.match((await run('rebalance')).stdout, /copies 7\.\d+ ?MiB.*orders.*nothing has changed/s)
   for (const flags of ['--replicas 0', '--throttle 1MB', '--execute --throttle fast', '--cancel --execute']) {
     t.equal((await run(`rebalance ${flags}`)).code, 2, flags)

@@ -82,8 +82,9 @@ t.test('describe-topic shows partitions that nobody leads as well', async t => {
     name: topic,
     id: json.id,
     partitions: 3,
-    replicas: 2
+    replicas: 1
   }])
+  t.match((await run('list-topics')).stdout, /│ 3 +│ 1 or more │/)
 })
 
 t.test('create-topic asks for replicas, and says what two of them are worth', async t => {

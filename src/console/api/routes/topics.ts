@@ -2,6 +2,7 @@
 import { systemClock } from '../../../base/clock.ts'
 import { momentAsText, momentInNumber } from '../../../base/text/moment.ts'
 import { creationOf, untilLed } from '../../../client/admin/admin.ts'
+import { fewestReplicas } from '../../../protocol/domain/placement/risks.ts'
 import { addPartitions, deleteBelow, previewDeletion } from '../../../client/admin/topic-admin.ts'
 import type { PartitionStorage } from '../../../client/admin/topic-storage.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
@@ -170,7 +171,7 @@ async function describe (
       id,
       kind: kinds.get(name)!,
       partitions: partitions.length,
-      replicas: partitions[0]?.replicas.length ?? 0,
+      replicas: fewestReplicas(partitions),
       leaderless: partitions.filter(({ leader }) => leader < 0).length,
       underReplicated: partitions.filter(({ replicas, inSync }) => inSync.length < replicas.length).length,
       offsets,

@@ -52,7 +52,7 @@ const topic = {
   name: v.string(),
   id: v.string(),
   kind: v.picklist(['plain', 'compacted', 'retries', 'dead-letters', 'internal']),
-  replicas: v.number(),
+  replicas: doc(v.number(), 'The lowest number of replicas of any partition.'),
   leaderless: v.number(),
   underReplicated: v.number(),
   offsets: doc(

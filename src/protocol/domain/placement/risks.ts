@@ -24,6 +24,10 @@ export interface PlacementRisks {
 /** The least number of replicas that keeps a majority when one is lost. */
 export const safeReplicas = 3
 
+/** A topic's number of replicas is that of its weakest partition, which decides what the topic survives. */
+export const fewestReplicas = (partitions: ReadonlyArray<{ readonly replicas: readonly number[] }>): number =>
+  partitions.reduce((least, { replicas }) => Math.min(least, replicas.length), partitions[0]?.replicas.length ?? 0)
+
 /**
  * Whether a partition of this topic has too few replicas, and nobody is known to have chosen that. A retry or
  * dead-letter topic needs no more than its original topic has.

@@ -53,7 +53,8 @@ export function Placement (): VNode | null {
       tone='warning'
       title={`${plural(topics.length, 'topic')} with only one replica.`}
       action={<Opener dialog={<Rebalance replicas={3} />}>Add replicas</Opener>}>
-      The loss of one disk would lose messages of {listed(topics)}.
+      The loss of one disk would lose messages of{' '}
+      {listed(topics)}. Topics grow by themselves unless their replicas were chosen.
     </Notice>}
   </>
 }

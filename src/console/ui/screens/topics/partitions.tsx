@@ -57,7 +57,7 @@ export function Partitions ({ topic }: { topic: TopicDetails }): VNode {
           numberColumn('End', row => row.end, { width: 104, isMinor: true }),
           numberColumn('Size', row => row.totalBytes, { width: 92, format: bytes, isMinor: true }),
           hasSlots && numberColumn('Slots', row => row.slots, { width: 70, isMinor: true }),
-          actionsColumn(topic.replicas > 1 ? 156 : 88, row =>
+          actionsColumn(topic.partitions.some(({ replicas }) => replicas.length > 1) ? 156 : 88, row =>
             <>
               {row.inSync.length > 1 &&
                 <Opener

@@ -53,7 +53,10 @@ export function Topic ({ name, tab = 'messages' }: { name: string, tab: string |
             </Stat>
             <Stat label='Size' note={topic.archive && `${bytes(topic.bytes)} on disk`}>{bytes(topic.totalBytes)}</Stat>
             <Stat label='Messages in'>{rate(topic.inRate)}</Stat>
-            <Stat label='Partitions × replicas'>{count(topic.partitions.length)} × {topic.replicas}</Stat>
+            <Stat label='Partitions × replicas'>
+              {count(topic.partitions.length)} × {topic.replicas}
+              {topic.partitions.some(({ replicas }) => replicas.length > topic.replicas) && ' or more'}
+            </Stat>
             <Stat label='Largest lag' note={accuracyNote(topic.unread)} tone={lagTone(topic)}>
               <Lag of={topic} />
             </Stat>
