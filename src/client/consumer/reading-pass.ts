@@ -64,7 +64,8 @@ export class ReadingPass {
   #inBatch: readonly AssignedPartition[] = []
 
   constructor (dependencies: PassDependencies) {
-    const { options: { isolation, onError, control }, handover: { assignment }, turns, until, expired } = dependencies
+    const { options: { isolation, onError, control, commits }, handover: { assignment }, turns, until, expired } =
+      dependencies
     const { generation: { topicIds, leaderEpochs: epochs, lost }, offsets } = assignment
     this.#dependencies = dependencies
     // Fetches get their own connections, so that long polls do not block other requests.
@@ -73,9 +74,10 @@ export class ReadingPass {
     const onShortLog = (source: Source): Promise<void> => this.#losses.dropList(source)
     const onRestart = (source: Source, offset: number): Promise<void> | undefined =>
       this.#losses.restart(source, offset)
-    const feedOptions = { isolation, onLoss, onShortLog, onRestart, onOutage: onError, topicIds, rack: cluster.rack }
+    const onStart = commits ? (sources: readonly Source[]) => this.#losses.commitStarts(sources) : undefined
+    const feedOptions = { isolation, onLoss, onShortLog, onRestart, onStart, onOutage: onError, rack: cluster.rack }
     const { clusterId } = dependencies
-    const feed = new MessageFeed(cluster, [], { ...feedOptions, epochs, clusterId }, offsets.finished)
+    const feed = new MessageFeed(cluster, [], { ...feedOptions, topicIds, epochs, clusterId }, offsets.finished)
     const context = {
       signal: AbortSignal.any([until, this.#failed.signal]),
       abandoned: AbortSignal.any([lost, expired])
@@ -87,6 +89,7 @@ export class ReadingPass {
     this.#reading = { ...assignment, feed, context, turns, over, expired, isPaused, wasPaused }
     this.#work = dependencies.begin(this.#reading)
     this.#losses = new LossRecovery(this.#reading, {
+      commits,
       onError,
       onRewind: source => this.#work.recommit?.(source),
       isInBatch: source => this.#inBatch.some(one => partitionName(one) === partitionName(source))

@@ -118,6 +118,8 @@ export interface FetcherOptions {
   readonly onShortLog?: (source: Source) => Promise<void>
   /** Called after `onLoss` with the offset at which a partition restarts. That partition waits for the result. */
   readonly onRestart?: (source: Source, offset: number) => Promise<void> | undefined
+  /** Called with the partitions without `from`, even paused ones, once they have a position. They wait for it. */
+  readonly onStart?: ((sources: readonly Source[]) => Promise<void>) | undefined
   /**
    * Called once per `timeoutMs` while a partition cannot be read because brokers are unavailable, and fetching
    * continues. Without this callback, an outage that outlasts the timeout is fatal.
@@ -128,7 +130,7 @@ export interface FetcherOptions {
   /** The cluster that the offsets belong to. Another is not read, and causes a fatal {@link ClusterChangedError}. */
   readonly clusterId?: string | null
   /** Carries the leader epochs from one fetcher to the next. */
-  readonly epochs?: FetchedEpochs
+  readonly epochs?: FetchedEpochs | undefined
   /** Allows reads from followers in this rack. */
   readonly rack?: string | undefined
 }
@@ -504,7 +506,8 @@ export class PartitionFetcher {
     if (this.#isClosed || this.#failure !== undefined) return []
     const all = [...sources]
     // The lookup after a loss waits for no backlog or pause, because producers may refill the lost offsets meanwhile.
-    if (all.some(hasLostPlace)) return all.filter(hasLostPlace)
+    const isUrgent = this.#options.onStart === undefined ? hasLostPlace : lacksPlace
+    if (all.some(isUrgent)) return all.filter(isUrgent)
     const wanted = all.filter(source => this.#isWanted(source))
     return wanted.reduce((sum, { bytes }) => sum + bytes, 0) < (this.#options.bytesMax ?? aheadBytesMax) ? wanted : []
   }
@@ -682,6 +685,7 @@ export class PartitionFetcher {
 
   /** Looks up or checks the start offsets in shared requests. */
   async #locate (broker: Broker, sources: readonly Source[]): Promise<void> {
+    const unstarted = sources.filter(({ position }) => position === undefined)
     await Promise.all(
       sources.filter(needsLookup).map(async source => {
         const { topic, partition, reached } = source
@@ -694,30 +698,33 @@ export class PartitionFetcher {
         try {
           if (reached !== undefined && await offsetAt(endOffset) < reached) {
             this.#options.onLoss?.(offsetGone(source, reached), [source])
-            this.#holdUntil(this.#options.onShortLog?.(source), source)
+            this.#holdUntil(this.#options.onShortLog?.(source), [source])
           }
           source.reached = undefined
           if (source.next !== undefined) return
           source.next = await offsetAt(firstOffset)
           if (source.position === undefined) source.position = source.next
-          else this.#holdUntil(this.#options.onRestart?.(source, source.next), source)
+          else this.#holdUntil(this.#options.onRestart?.(source, source.next), [source])
         } catch (error) {
           this.#handleFailure(broker, [source], error)
         }
       })
     )
+    const started = unstarted.filter(({ position }) => position !== undefined)
+    if (started.length > 0) this.#holdUntil(this.#options.onStart?.(started), started)
   }
 
-  #holdUntil (done: Promise<void> | undefined, source: Source): void {
-    source.isHeld = done !== undefined
+  #holdUntil (done: Promise<void> | undefined, sources: readonly Source[]): void {
+    for (const source of sources) source.isHeld = done !== undefined
     done?.then(() => {
-      source.isHeld = false
-      if (source.broker !== undefined) this.#readFrom(source.broker)
+      for (const source of sources) source.isHeld = false
+      for (const { broker } of sources) if (broker !== undefined) this.#readFrom(broker)
     }, error => this.fail(error))
   }
 }
 
 const needsLookup = ({ next, reached }: Source): boolean => next === undefined || reached !== undefined
+const lacksPlace = ({ next }: Source): boolean => next === undefined
 const hasLostPlace = ({ next, position }: Source): boolean => next === undefined && position !== undefined
 
 export const offsetGone = ({ topic, partition }: AssignedPartition, offset: number): BrokerError =>
@@ -726,6 +733,12 @@ export const offsetGone = ({ topic, partition }: AssignedPartition, offset: numb
     `offset ${offset} is out of range in partition ${partition} of ${topic}`,
     false
   )
+
+export function lossError ({ topic, partition }: AssignedPartition, count: number): BrokerError {
+  const message = `the group has lost up to ${count} of the messages in partition ${partition} of ${topic}, ` +
+    'because they were deleted before it had finished them'
+  return new BrokerError(ErrorCode.OFFSET_OUT_OF_RANGE, message, false)
+}
 
 export const topicRecreated = (topic: string): BrokerError =>
   new BrokerError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic} was deleted and recreated`)

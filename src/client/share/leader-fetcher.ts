@@ -18,6 +18,7 @@ import { defaultRetries } from '../consumer/consumer-options.ts'
 import { FailurePolicy } from '../consumer/failure-policy.ts'
 import { isRetriable } from '../deadlines.ts'
 import { BrokerError, check, topicError } from '../errors/broker-error.ts'
+import { lossError } from '../reader/partition-fetcher.ts'
 import { sleep, startTimer, untilAborted } from '../timers.ts'
 import type { Lease } from './acknowledger.ts'
 import type { LockHolders } from './lock-holders.ts'
@@ -183,10 +184,4 @@ function damageError ({ topic, partition }: SharePartition, offset: number): Bro
   const message = `partition ${partition} of ${topic} has a corrupt or unreadable batch at offset ${offset}, ` +
     "at which the group waits; see the leader's log"
   return new BrokerError(ErrorCode.CORRUPT_MESSAGE, message, false)
-}
-
-function lossError ({ topic, partition }: SharePartition, count: number): BrokerError {
-  const message = `the group has lost up to ${count} of the messages in partition ${partition} of ${topic}, ` +
-    'because they were deleted before it had finished them'
-  return new BrokerError(ErrorCode.OFFSET_OUT_OF_RANGE, message, false)
 }

@@ -36,14 +36,14 @@ async function open (t: Test, partitions = 1) {
 t.test('only the first batch waits for its commit, and a stop commits the others', async t => {
   const { consumer, run, sees, commits } = await open(t)
   await Promise.all([run(), sees(...all).then(() => consumer.close())])
-  t.strictSame(commits(), [1, all.length])
+  t.strictSame(commits(), [0, 1, all.length])
 })
 
 t.test('poll commits all but the batch that the program still holds', async t => {
   const { consumer, commits } = await open(t)
   for (let i = 0; i < all.length; i++) await consumer.poll('2m')
   await consumer.close()
-  t.strictSame(commits(), [1, all.length - 1])
+  t.strictSame(commits(), [0, 1, all.length - 1])
 })
 
 t.test('a failure repeats only its own batch', async t => {
@@ -108,7 +108,7 @@ t.test('the retry of an automatic commit does not overtake commitOffset', async 
   const lost = Promise.withResolvers<void>()
   override(t, tap, {
     alter: api => {
-      if (api !== 'offsetCommit' || commits().length > 0) return undefined
+      if (api !== 'offsetCommit' || commits().length !== 1) return undefined
       lost.resolve()
       return 'lose'
     }
@@ -119,7 +119,7 @@ t.test('the retry of an automatic commit does not overtake commitOffset', async 
     await consumer.commitOffset(name, 0, all.length)
     break
   }
-  t.strictSame(commits(), [1, 1, all.length])
+  t.strictSame(commits(), [0, 1, 1, all.length])
 })
 
 for (const groupProtocol of ['classic', 'consumer'] as const) {
@@ -141,7 +141,7 @@ t.test('commits that are always refused use up the retries', async t => {
   const { member, commits } = await open(t)
   override(t, tap, {
     alter: (api, request) => {
-      if (api !== 'offsetCommit' || commits().length === 0) return undefined
+      if (api !== 'offsetCommit' || commits().length <= 1) return undefined
       request.topics[0].partitions[0].committedMetadata = 'x'.repeat(5000)
       return request
     }

@@ -17,7 +17,7 @@ t.test('a message that takes long holds up only its partition, and offsets behin
   await until(() => seen.length === 50, 'the other partition is done')
   t.same(seen, numbers(50))
   await until(async () => (await committedBy(raw, 2))[1] === 50, 'its offset is committed')
-  t.same((await committedBy(raw, 2))[0], -1)
+  t.same((await committedBy(raw, 2))[0], 0)
   slow.resolve()
   await until(() => seen.length === 52)
   t.same(seen.slice(50), ['slow', 'behind'])

@@ -31,7 +31,24 @@ t.test('a group whose next message was removed goes on with the first that is le
   })
   await read(2)
   t.same(seen, ['4', '5'])
-  t.match(told, [{ code: 'OFFSET_OUT_OF_RANGE', message: /offset 1 is out of range in partition \d+ of numbers/ }])
+  t.match(told, [{ code: 'OFFSET_OUT_OF_RANGE', message: /lost up to 3 of the messages in partition 0 of numbers/ }])
+})
+
+t.test('a group commits its starts, even if paused, and so learns of a loss and gets past it', async t => {
+  const { client, raw } = await openNumbers(t, 2)
+  const first = client.consumer(group)
+  first.pause()
+  const paused = first.forEach(() => {})
+  await until(async () => String(await committedBy(raw, 2)) === '0,0')
+  await Promise.all([first.close(), paused])
+  await put(raw, numbers(3), 1)
+  await client.admin().deleteRecords('numbers', { 1: 3 })
+  const told: unknown[] = []
+  const second = client.consumer({ ...group, onError: error => told.push(error) })
+  const running = second.forEach(() => {})
+  await until(async () => String(await committedBy(raw, 2)) === '0,3', 'without a new message')
+  await Promise.all([second.close(), running])
+  t.match(told, [{ code: 'OFFSET_OUT_OF_RANGE', message: /lost up to 3 of the messages in partition 1 of numbers/ }])
 })
 
 t.test('a batch that cannot be read is named, and nothing behind it is given out', async t => {

@@ -184,6 +184,8 @@ t.test('a consumer that closes during a batch corrects all its partitions in one
 
 t.test('while the commit after a loss keeps failing, the other partitions of its broker are read', async t => {
   const { client, raw } = await openAfterLoss(t, numbers(2), 10, 2)
+  const topics = [{ name: 'numbers', partitions: [{ index: 1, committedOffset: 0, committedMetadata: '' }] }]
+  await raw.call(offsetCommit, 8, { groupId: group.group, memberId: '', topics })
   const commits = t.capture(GroupMember.prototype, 'commit', async () => {
     throw new RingMQError('UNAVAILABLE', 'the coordinator is away', { canRetry: true })
   })
@@ -279,6 +281,7 @@ t.test('a retrying consumer corrects a commit that arrives after its return to a
   const { client, raw } = await openNumbers(t)
   await put(raw, numbers(10))
   const [sent, returned, arrived] = [0, 1, 2].map(() => Promise.withResolvers<void>())
+  let isEmpty = false
   const [{ commit }, { fetch }] = [GroupMember.prototype, FetchSession.prototype]
   t.capture(GroupMember.prototype, 'commit', async function (this: any, ...args: any[]) {
     const [{ offset, metadata }] = args[1]
@@ -286,9 +289,8 @@ t.test('a retrying consumer corrects a commit that arrives after its return to a
     if (offset === 10) await returned!.promise
     await commit.apply(this, args as never)
     if (offset === 10) arrived!.resolve()
-    if (offset === 0 && metadata === undefined) returned!.resolve()
+    if (isEmpty && offset === 0 && metadata === undefined) returned!.resolve()
   })
-  let isEmpty = false
   t.capture(FetchSession.prototype, 'fetch', async function (this: any, ...args: any[]) {
     if (isEmpty) return await setTimeout(50, [])
     const source = args[1].find(({ next }: any) => next === 10)
