@@ -68,7 +68,7 @@ export function groupAsText (
   if (beyond > 0) {
     lines.push(
       `warning: the group's offset is beyond the end of ${plural(beyond, 'partition')}, so it can skip new messages; ` +
-        'if the topic was created again, stop the consumers and reset the offsets'
+        'if the topic has lost messages or was created again, stop the consumers and reset the offsets'
     )
   }
   const lost = partitions.reduce(

@@ -46,7 +46,8 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
     for await (const fetched of readBatches(cluster, name, positions, stop.signal, {
       growthMs: flags.follow === true && grows ? growthMs : undefined,
       isolation,
-      rack: flags.clientRack
+      rack: flags.clientRack,
+      epochs: group?.epochs
     })) {
       const onDamage = ({ first, last, reason }: DamagedBatch): void => {
         printNote(

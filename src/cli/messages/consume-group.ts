@@ -3,11 +3,20 @@
  * group only with --follow, because a member cannot tell when it has read everything.
  */
 import { GroupAdmin } from '../../client/admin/group-admin.ts'
+import type { Cluster } from '../../client/cluster/cluster.ts'
+import { fetchPartition } from '../../client/cluster/wire.ts'
+import type { NextOffset } from '../../client/consumer/consumed-message.ts'
+import { retrying } from '../../client/deadlines.ts'
+import { check } from '../../client/errors/broker-error.ts'
+import { FetchedEpochs } from '../../client/reader/fetched-epochs.ts'
+import { lossError } from '../../client/reader/partition-fetcher.ts'
 import type { ReadPosition } from '../../client/reader/topic-reader.ts'
 import { RingMQ } from '../../client/ringmq.ts'
 import { contentOf } from '../../console/schemas/wire.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode, usageError } from '../failure.ts'
+import { printNote } from '../terminal/output.ts'
 import { isStdoutClosed } from '../terminal/stdout.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
 import { type ConsumeFlags, parseIsolation } from './consume-range.ts'
@@ -31,12 +40,44 @@ export async function resumeGroup ({ config, cluster }: Session, group: string, 
   if (state !== 'Empty') {
     throw new CliError(`group ${group} has members; add --follow to join them`, exitCode.rejected)
   }
-  const committed = (await admin.offsets(group)).filter(one => one.topic === topic)
-  const offsets = new Map(committed.map(({ partition, offset }) => [partition, offset]))
-  return {
-    positions: positions.map(one => ({ ...one, offset: Math.max(one.offset, offsets.get(one.partition) ?? 0) })),
-    commit: async (partition: number, offset: number) => await admin.commit(group, [{ topic, partition, offset }])
+  const epochs = new FetchedEpochs()
+  const committed = (await admin.offsets(group, type, epochs)).filter(one => one.topic === topic)
+  const offsets = new Map(committed.map(next => [next.partition, next]))
+  const starts: NextOffset[] = []
+  for (const { partition, offset: start, end } of positions) {
+    const next = offsets.get(partition)
+    if (next !== undefined) {
+      if (next.offset < start) printNote(`warning: ${lossError(next, start - next.offset).message}`)
+      else if (!await isLost(cluster, next, epochs.before(next, next.offset), end)) continue
+      else printNote(`warning: partition ${partition} has lost messages that the group had read, so it is read anew`)
+      epochs.forget(next)
+      offsets.delete(partition)
+    }
+    starts.push({ topic, partition, offset: start })
   }
+  // Brokers report deleted messages only in the partitions in which this group has an offset.
+  if (starts.length > 0) await admin.commit(group, starts)
+  return {
+    epochs,
+    positions: positions.map(one => ({ ...one, offset: offsets.get(one.partition)?.offset ?? one.offset })),
+    commit: async (partition: number, offset: number) =>
+      await admin.commit(group, [{ topic, partition, offset }], type, epochs)
+  }
+}
+
+/** Whether the partition has lost the messages before a committed offset, so that new ones get their offsets. */
+async function isLost (cluster: Cluster, next: NextOffset, epoch: number, end: number): Promise<boolean> {
+  const { topic, partition, offset } = next
+  if (epoch < 0 && offset <= end) return false
+  return await retrying(cluster.timeoutMs, async () => {
+    const leader = (await cluster.topics([topic]))[0]!.partitions[partition]?.leader ?? -1
+    if (leader < 0) check(ErrorCode.LEADER_NOT_AVAILABLE)
+    const limits = { maxWaitMs: 0, maxBytes: 1, partitionMaxBytes: 1 }
+    const { errorCode, sharedEnd } = await fetchPartition(await cluster.to(leader), topic, { ...next, epoch }, limits)
+    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return offset > (sharedEnd < 0 ? end : sharedEnd)
+    check(errorCode)
+    return false
+  })
 }
 
 export async function followAsMember (

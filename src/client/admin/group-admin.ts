@@ -18,6 +18,7 @@ import { BrokerError, brokerError, check } from '../errors/broker-error.ts'
 import type { BrokerInfo, Cluster } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
 import type { Connection } from '../cluster/connection.ts'
+import { type FetchedEpochs, noEpoch } from '../reader/fetched-epochs.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { coordinatorOf } from '../cluster/coordinator.ts'
 import { byTopic } from '../cluster/by-topic.ts'
@@ -155,17 +156,20 @@ export class GroupAdmin {
     })
   }
 
-  /** Returns all committed offsets of a group, sorted by topic and partition. */
-  async offsets (id: string, type = 'classic'): Promise<GroupOffset[]> {
+  /** Returns all committed offsets of a group, sorted by topic and partition, and notes their epochs in `epochs`. */
+  async offsets (id: string, type = 'classic', epochs?: FetchedEpochs): Promise<GroupOffset[]> {
     return await this.#requestCoordinator(id, 'Describe', async connection => {
       if (type === 'share') return (await readShareOffsets(connection, id)).sort(byPartition)
-      const { errorCode, topics } = await connection.request(offsetFetch, 7, { groupId: id, topics: null })
+      const request = { groupId: id, topics: null, includeFetchedEpochs: epochs !== undefined }
+      const { errorCode, topics } = await connection.request(offsetFetch, 7, request)
       check(errorCode, null, { group: ['Describe', id] })
       return topics.flatMap(({ name, partitions }) =>
         partitions.filter(({ committedOffset }) => committedOffset >= 0).map(
-          ({ index, committedOffset, errorCode }) => {
+          ({ index, committedOffset, fetchedEpoch, errorCode }) => {
             check(errorCode)
-            return { topic: name, partition: index, offset: committedOffset }
+            const next = { topic: name, partition: index, offset: committedOffset }
+            epochs?.noteCommitted(next, fetchedEpoch)
+            return next
           }
         )
       ).sort(byPartition)
@@ -197,13 +201,14 @@ export class GroupAdmin {
    * Commits offsets on behalf of a group. A share group forgets which later messages it has finished.
    * @throws BrokerError  UNKNOWN_MEMBER_ID or a similar error if the group has members
    */
-  async commit (id: string, offsets: readonly GroupOffset[], type = 'classic'): Promise<void> {
+  async commit (id: string, offsets: readonly GroupOffset[], type = 'classic', epochs?: FetchedEpochs): Promise<void> {
     await this.#changeOffsets(id, 'Read', offsets, async (connection, some) => {
       if (type === 'share') return await setShareOffsets(connection, id, some)
-      const topics = byTopic(some, ({ partition, offset }) => ({
+      const topics = byTopic(some, ({ topic, partition, offset }) => ({
         index: partition,
         committedOffset: offset,
-        committedMetadata: ''
+        committedMetadata: '',
+        fetchedEpoch: epochs?.before({ topic, partition }, offset) ?? noEpoch
       }))
       reject(
         id,

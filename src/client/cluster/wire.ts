@@ -73,6 +73,8 @@ export async function produceBatch (
 export interface FetchPosition {
   readonly partition: number
   readonly offset: number
+  /** The leader epoch of the batch before `offset`, so that the broker can tell that it has lost that batch. */
+  readonly epoch?: number
 }
 
 export interface FetchedPartition {
@@ -130,9 +132,10 @@ export async function fetchBatches (
   limits: FetchLimits
 ): Promise<{ errorCode: number, partitions: FetchedPartition[] }> {
   const { partitionMaxBytes, isolation } = limits
-  const requested = positions.map(({ partition, offset }) => ({
+  const requested = positions.map(({ partition, offset, epoch = -1 }) => ({
     index: partition,
     fetchOffset: offset,
+    lastFetchedEpoch: epoch,
     partitionMaxBytes
   }))
   const { errorCode, topics } = await connection.request(fetch, fetchVersions.byName, {

@@ -2,6 +2,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { timeoutSignal } from '../../base/host/real-timers.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import type { FetchedEpochs } from './fetched-epochs.ts'
 import type { FetchedBatches } from './fetched-messages.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { untilAborted } from '../timers.ts'
@@ -28,6 +29,8 @@ export interface ReadOptions {
   readonly isolation?: Isolation | undefined
   /** Lowers the bytes that are fetched at a time. */
   readonly bytesMax?: number | undefined
+  /** Receives the leader epochs of the batches. */
+  readonly epochs?: FetchedEpochs | undefined
 }
 
 /**
@@ -40,13 +43,13 @@ export async function* readBatches (
   topic: string,
   positions: readonly ReadPosition[],
   signal: AbortSignal,
-  { growthMs = Infinity, isolation = 'read-uncommitted', rack, bytesMax }: ReadOptions = {}
+  { growthMs = Infinity, isolation = 'read-uncommitted', rack, bytesMax, epochs }: ReadOptions = {}
 ): AsyncGenerator<FetchedBatches> {
   const wanted = positions.filter(({ offset, end }) => offset < end)
   const fetcher = new PartitionFetcher(
     cluster,
     wanted.map(({ partition, offset, end }) => ({ topic, partition, from: offset, end })),
-    { isolation, rack, bytesMax }
+    { isolation, rack, bytesMax, epochs }
   )
   let open = wanted.length
   let partitionCount = positions.length

@@ -3,11 +3,12 @@ import { globSync, readFileSync, rmSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { FetchedEpochs, noEpoch } from '../../../src/client/reader/fetched-epochs.ts'
-import type { RingMQ } from '../../../src/index.ts'
+import type { Broker, RingMQ } from '../../../src/index.ts'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'
-import { openBroker, openClient, temporaryFolder } from '../../broker/kit.ts'
+import { giveUpLog, openBroker, openClient, temporaryFolder } from '../../broker/kit.ts'
 import { fromCoordinator } from '../../broker/retries.ts'
+import { runHere } from '../../cli/in-process.ts'
 import { freePort } from '../../support/ports.ts'
 import { until } from '../../support/until.ts'
 import { connect, group, numbers } from '../consumer-kit.ts'
@@ -77,6 +78,35 @@ t.test('leader epochs reveal a refilled tail, and nothing where the log is whole
   t.equal(unharmed.losses(), 0)
   await t.rejects(readToEnd(reader), { code: 'OFFSET_OUT_OF_RANGE' })
   await running.close()
+})
+
+t.test('groups skip no message of a log that has replaced one that was given up', async t => {
+  const dataDir = await temporaryFolder(t)
+  const consume = async ({ address }: Broker, name: string) =>
+    await runHere(t, ['consume', 'numbers', '--group', name, '--broker', address])
+  const first = await openBroker(t, { dataDir })
+  const before = connect(t, first)
+  await send(before, lost)
+  const folder = join(dataDir, 'topics', `${(await before.admin().getTopicInfo('numbers')).id.replaceAll('-', '')}-0`)
+  const earlier = follow(t, before, 'sdk')
+  await earlier.reach(lost)
+  await earlier.close()
+  for (const name of ['early', 'late']) await consume(first, name)
+  await before.close()
+  await first.close()
+
+  await giveUpLog(folder)
+  const second = await openBroker(t, { dataDir })
+  const client = connect(t, second)
+  await send(client, refilled.slice(0, 1))
+  t.has(await consume(second, 'early'), { stdout: `${refilled[0]}\n` }, 'the offset is beyond the end')
+  await send(client, refilled.slice(1))
+  t.match(await consume(second, 'late'), { stdout: `${refilled.join('\n')}\n`, stderr: /has lost messages/ })
+  t.has(await consume(second, 'late'), { stdout: '', stderr: '' })
+  const successor = follow(t, client, 'sdk')
+  await successor.reach(refilled)
+  await successor.close()
+  t.same([successor.seen, successor.losses()], [refilled, 1])
 })
 
 t.test("a stale epoch in another client's commit is no loss, nor is one that the log never reached", async t => {

@@ -234,7 +234,11 @@ export class Reads {
     // follower's log has reached a later term than the one that the client last read.
     if (!readable && log.lastTerm <= lastFetchedEpoch) return null
     const end = log.epochEndOffset(lastFetchedEpoch as Term)
-    if (end === undefined) return null // retention has removed that epoch
+    if (end === undefined) {
+      // Retention may have removed that epoch. If it has removed nothing, this log has replaced one that was given up.
+      const isReplacement = log.logStartOffset === 0 && offset > 0 && lastFetchedEpoch > 0
+      return isReplacement ? { epoch: lastFetchedEpoch, endOffset: 0 } : null
+    }
     // The same holds once such a term is over, if the client stands where the messages ended at that time.
     if (end.term < lastFetchedEpoch && offset <= end.endOffset && log.skipHidden(offset) >= end.endOffset) return null
     return end.term < lastFetchedEpoch || end.endOffset < offset ? { epoch: end.term, endOffset: end.endOffset } : null
