@@ -44,6 +44,7 @@ interface GroupReading {
   readonly retentionRatio: number
   /** How many offsets were deleted before the group had finished them; NaN if that is unknown. */
   readonly lostCount: number
+  readonly topicsAtRisk: { readonly expiring: string, readonly lost: readonly string[] }
   /** Whether its members may leave messages unfinished on purpose, as those of a share group postpone them. */
   readonly mayPostpone: boolean
   readonly isFollowed?: boolean
@@ -65,7 +66,7 @@ export interface Offsets {
   readonly orderedEnds: ReadonlyMap<string, readonly number[]>
 }
 
-type Ages = readonly [ageMs: number, leastMs: number, leastRatio: number]
+type Ages = readonly [ageMs: number, leastMs: number, leastRatio: number, topic: string]
 
 /** An unread message raises an alert when it has reached this share of its topic's retention. */
 export const expiringRatio = 0.5
@@ -100,8 +101,10 @@ export class LagTracker {
     const readings = new Map<string, GroupReading>()
     for (const { groupId, members, idleMs, isOrdered, lostCount = 0, isFollowed = false, topics } of groups) {
       const committed = new Map<string, readonly [number, number]>()
+      const lost: string[] = []
       let [lag, passed] = [0, 0]
       for (const { topic, partitions, rest } of topics) {
+        const passedBefore = passed
         lag += rest?.lag ?? 0
         const progress = partitions.reduce((sum, { committed, finished = 0 }) => sum + committed + finished, 0)
         committed.set(topic, [progress + (rest?.progress ?? 0), partitions.length + (rest?.count ?? 0)])
@@ -109,10 +112,12 @@ export class LagTracker {
           lag += own
           passed += this.#ends.get(topic)?.[index]?.lostCount(committed, start) ?? 0
         }
+        // A share group's count does not say in which of its topics the loss was.
+        if (passed > passedBefore || lostCount > 0) lost.push(topic)
         await pause()
       }
       const growth = lag - (earlier?.get(groupId) ?? NaN)
-      const [ageMs, leastMs, leastRatio] = ages.get(groupId) ?? [0, 0, 0]
+      const [ageMs, leastMs, leastRatio, expiring] = ages.get(groupId) ?? [0, 0, 0, '']
       const [lagSeconds, leastSeconds] = [Number.isNaN(lag) ? NaN : ageMs / 1000, leastMs / 1000]
       readings.set(groupId, {
         members,
@@ -123,6 +128,7 @@ export class LagTracker {
         // While a value is unknown, its lower bound can raise an alert, but cannot end it.
         retentionRatio: Number.isNaN(lagSeconds) && leastRatio <= expiringRatio ? NaN : leastRatio,
         lostCount: Math.max(lostCount, passed) || (Number.isNaN(lag) ? NaN : 0),
+        topicsAtRisk: { expiring, lost },
         mayPostpone: isOrdered !== undefined && members > 0,
         isFollowed,
         growth,
@@ -137,7 +143,7 @@ export class LagTracker {
 
   /**
    * Returns the age of each lagging group's oldest unread message, a lower bound for the case that it is NaN, and the
-   * largest ratio of such a bound to its topic's retention.
+   * largest ratio of such a bound to its topic's retention, with that topic.
    */
   async #agesOf (
     groups: readonly GroupOffsets[],
@@ -160,10 +166,11 @@ export class LagTracker {
     for (const [at, ownMs] of (await this.#ages.read(backlogs, nowMs, log)).entries()) {
       const { groupId, topic, start, end, ends } = backlogs[at]!
       if (ownMs === 0) ends.noteEmpty(start, end)
-      const [ageMs, leastMs, leastRatio] = ages.get(groupId) ?? [0, 0, 0]
+      const [ageMs, leastMs, leastRatio, expiring] = ages.get(groupId) ?? [0, 0, 0, topic]
       const ownLeastMs = Number.isNaN(ownMs) ? ends.seenMs(start, nowMs) : ownMs
       const ownRatio = ownLeastMs / Math.max(1, log?.retentionMs(topic) ?? Infinity)
-      ages.set(groupId, [Math.max(ageMs, ownMs), Math.max(leastMs, ownLeastMs), Math.max(leastRatio, ownRatio)])
+      const closest = ownRatio > leastRatio ? [ownRatio, topic] as const : [leastRatio, expiring] as const
+      ages.set(groupId, [Math.max(ageMs, ownMs), Math.max(leastMs, ownLeastMs), ...closest])
     }
     return ages
   }
@@ -254,6 +261,7 @@ function sampleGroups (
     sample.set('group.lag', lag, group)
     sample.set('retentionRatio.group', retentionRatio, group)
     sample.set('lost.group', lostCount, group)
+    sample.topicsAtRisk.set(group, reading.topicsAtRisk)
     const isStalled = before?.has(group) === true ? Number(!isReading(before.get(group), reading)) : NaN
     sample.set('isStalled.group', lag === 0 || mayPostpone ? 0 : isStalled, group)
     // A group without lag is not falling behind, whatever its earlier lag was.

@@ -29,6 +29,9 @@ const memoryPercent = 85
 const hourMs = 3_600_000
 const usesOf = (sample: Sample): string => `the largest uses are ${largestUses(use => sample.get('memory.use', use))}`
 
+const someTopics = ([first, ...others]: readonly string[]): string =>
+  `topic ${first}${others.length === 0 ? '' : ` or ${others.length === 1 ? others[0] : `${others.length} others`}`}`
+
 export interface Rule {
   readonly severity: 'critical' | 'warning'
   /** What an alert is about. In PromQL the label has the same name, except `consumergroup` for a group. */
@@ -536,8 +539,9 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       forMs: 0,
       promql: `${ofGroup('lag_retention_ratio')} > ${expiringRatio}`,
       check: above('retentionRatio.group', expiringRatio),
-      summary: (group, ratio) =>
-        `Group ${group} has not finished a message that has reached ${Math.floor(100 * ratio)} % of its retention`
+      summary: (group, ratio, { topicsAtRisk }, key) =>
+        `Group ${group} has not finished a message that has reached ${Math.floor(100 * ratio)} % of the retention ` +
+        `of topic ${topicsAtRisk.get(key)?.expiring}`
     },
     UnfinishedMessagesDeleted: {
       severity: 'critical',
@@ -549,7 +553,10 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       forMs: 0,
       promql: `${ofGroup('lost_offsets')} > 0`,
       check: above('lost.group', 0),
-      summary: (group, count) => `Group ${group} has lost up to ${counted(count, 'unfinished message')} to deletion`
+      summary: (group, count, { topicsAtRisk }, key) =>
+        `Group ${group} has lost up to ${counted(count, 'unfinished message')} to deletion in ${
+          someTopics(topicsAtRisk.get(key)?.lost ?? [])
+        }`
     },
     GroupsEvicted: {
       ...own,

@@ -72,6 +72,8 @@ export class Sample {
   readonly signals = new Map<Signal, Map<string, number>>()
   /** The share groups that a key blocks, or undefined if that is unknown. */
   blockages: ReadonlyMap<string, BlockedKeyStats> | undefined
+  /** For each group, the topic whose unread message is closest to its deletion, and the topics with losses. */
+  readonly topicsAtRisk = new Map<string, { readonly expiring: string, readonly lost: readonly string[] }>()
   /** How many topics or tubes have no values because of a limit. */
   readonly omitted = new Map<SeriesScope, number>()
   /** Holds `group` or `tube` if some were not read in time, so that one without values may still exist. */

@@ -24,6 +24,7 @@ import { Sample } from '../monitor/sample.ts'
 import { offlinePartitions, replicasBehindByBroker, risksOf } from '../../net/gateway/cluster-status.ts'
 import { settingsInForce } from '../../net/gateway/retry-owners.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
+import { AssumedOffsets } from '../../net/http/assumed-offsets.ts'
 import { GroupLagReader } from '../../net/http/group-lag.ts'
 import { partitionRanges } from '../../net/gateway/partition-ranges.ts'
 import { readQuotaUse } from '../../net/gateway/quota-use.ts'
@@ -242,7 +243,8 @@ export class Sampler {
 
   async #offsets (gateway: Gateway, counters: Counters, base: ReadOffsets | undefined): Promise<ReadOffsets> {
     const { init: { config }, clock } = this.#dependencies
-    const reader = this.#lagReaders.get(gateway) ?? new GroupLagReader(gateway, config.metricsGroupPartitions)
+    const reader = this.#lagReaders.get(gateway) ??
+      new GroupLagReader(gateway, config.metricsGroupPartitions, new AssumedOffsets(gateway, clock))
     this.#lagReaders.set(gateway, reader)
     const ordered = orderedTopics(gateway.metadata.topics())
     const wanted = ordered.flatMap(topic => topic.partitions.map((_, index) => ({ topic, index })))

@@ -134,8 +134,10 @@ export class OffsetRequests {
     const groups: CommittedGroup[] = []
     for (const groupId of only === undefined ? this.#table.groups.keys() : [only]) {
       const group = this.#table.groups.get(groupId)
-      if (group === undefined || group.offsets.isEmpty) continue
+      if (group === undefined) continue
       const { offsets, at, type, memberCount: members } = group
+      const readsWholeTopics = type === 'consumer' || group.changed?.protocolType === 'consumer'
+      if (offsets.isEmpty && !(readsWholeTopics && members > 0)) continue
       const idleMs = members > 0 ? 0 : Math.max(0, wallMs - at)
       const progress = type === 'share'
         ? {
@@ -143,7 +145,7 @@ export class OffsetRequests {
           isOrdered: settings.of(groupId).share.isOrdered,
           lostCount: this.losses.of(group, wallMs)
         }
-        : { topics: offsets.list(), retriesInPlace: offsets.retriesInPlace }
+        : { topics: offsets.list(), retriesInPlace: offsets.retriesInPlace, readsWholeTopics }
       groups.push({ groupId, members, idleMs, subscribed: group.topicsRead(), ...progress })
     }
     out.tell(replyTo, { kind: 'committed-listed', correlation, groups } as GroupReply)
