@@ -223,7 +223,8 @@ const recordProbes: readonly Probe[] = [
       transactionalId: 'tx',
       acks: -1,
       timeoutMs,
-      topics: produced(facts, batchOf(['one']))
+      // A much later date would make Kafka begin a new segment, at which its fetches end.
+      topics: produced(facts, batchOf(['one'], { timestamp: 1_700_000_000_000 }))
     })
   }),
   ...of('listOffsets', {
