@@ -65,7 +65,6 @@ export class ChunkReader {
     this.#io = io
     this.#settings = settings
     this.hashesKeys = settings.isOrdered
-    io.memory.readerCount++
   }
 
   get isReading (): boolean {
@@ -120,7 +119,7 @@ export class ChunkReader {
   receive ({ offset, end, batches, isStale }: Found, out: Outbox, now: number): Chunk | undefined {
     if (this.#status === 'closed') return undefined
     this.#status = 'idle'
-    this.readCount++
+    if (this.readCount++ === 0) this.#io.memory.readerCount++
     const chunk = batches && this.#open(offset, end, batches)
     if (chunk === undefined || chunk.end <= offset) {
       this.retryAt = now + backOffMs(retry, ++this.#failures)
@@ -162,7 +161,7 @@ export class ChunkReader {
 
   close (): void {
     this.#status = 'closed'
-    this.#io.memory.readerCount--
+    if (this.readCount > 0) this.#io.memory.readerCount--
     this.evictBelow(Infinity)
   }
 

@@ -18,7 +18,7 @@ const readBytesMin = 16 * 1024
 export class ShareMemory {
   windowBytes = 0
   cacheBytes = 0
-  /** The open readers, which share the cache. */
+  /** The open readers that have read, which share the cache. The SDK's groups also open many empty partitions. */
   readerCount = 0
   readonly buffers = new BufferPool()
   readonly scanQueue: ThrottleQueue = { endsAt: 0 }
