@@ -44,7 +44,8 @@ export class ShareMemory {
 
   /** The most that one read should take. On a full broker, most of a usual one would be evicted before its use. */
   get readBytesMax (): number {
-    return this.#fullness() === 'room' ? Infinity : Math.max(readBytesMin, this.#cacheBytesMax / 2 / this.readerCount)
+    if (this.#fullness() === 'room') return Infinity
+    return Math.max(readBytesMin, Math.floor(this.#cacheBytesMax / 2 / this.readerCount))
   }
 
   /** Counts a chunk as the most recently used one. It is kept whatever its size, so that its reader makes progress. */

@@ -97,6 +97,7 @@ t.test('on a full broker, the reads of many groups fit into the cache together',
   t.equal(readBytesOf('room', 64), shareLimits.scanBytes)
   t.equal(readBytesOf('full', 1), shareLimits.scanBytes)
   t.equal(readBytesOf('full', 64), 2 * mib / 64)
+  t.ok(Number.isInteger(readBytesOf('full', 53)), 'a read that gets less than it has asked for counts as damaged')
 })
 
 t.test('windows are kept small while the thread or the coordinator is short of memory', async t => {
