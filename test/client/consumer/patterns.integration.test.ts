@@ -55,6 +55,7 @@ for (const groupProtocol of ['classic', 'consumer'] as const) {
     await send('3', 'new')
     start(`${name}-named`)
     await until(hasOffsets(4))
+    await until(() => seen.has('new'))
     t.same([...seen], ['new'], 'members of a new group that start together all start at the end')
   })
 

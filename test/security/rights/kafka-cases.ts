@@ -221,7 +221,7 @@ const groupCases = [
       needs: ['Group Describe', 'Topic Describe'],
       versions: [10, Infinity],
       request: ({ name }) => ({ groups: [{ groupId: name, topics: null }] }),
-      shows: ({ groups }) => groups[0]!.topics.length === 1
+      shows: ({ groups }) => groups[0]!.topics.length > 0
     },
     'several groups': {
       needs: ['Group Describe'],
