@@ -46,7 +46,8 @@ export const readers: Record<string, (source: Source, readings: readonly Reading
   async kcat ({ brokers, topic, signal }, readings) {
     for (const [partition, reading] of readings.entries()) {
       const args = ['-C', '-e', '-u', '-b', brokers, '-t', topic, '-p', String(partition), '-f', '%o %T %s\\n']
-      const kcat = start('kcat', args, signal)
+      // So many processes that start at once can miss kcat's limit of five seconds for the metadata.
+      const kcat = start('kcat', ['-m', '60', ...args], signal)
       let complaint = ''
       createInterface(kcat.stdout).on('line', line => reading.found.push(line))
       createInterface(kcat.stderr).on('line', line => (complaint = line))
