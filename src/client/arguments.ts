@@ -3,7 +3,6 @@ import { suggestion } from '../base/text/nearest.ts'
 import { parseDuration, parseSize, timeMsMin } from '../base/text/units.ts'
 import { isDate, isMap, isUint8Array } from '../base/host/realms.ts'
 import { invalidArgument, RingMQError } from './errors/error.ts'
-import { warnOnce } from './warnings.ts'
 
 /** Text, which is sent as UTF-8, or bytes. */
 export type Bytes = string | Uint8Array
@@ -124,6 +123,7 @@ export function optionsProblem (
   names: readonly string[],
   advice?: ReadonlyMap<string, string>
 ): RingMQError | undefined {
+  if (typeof options === 'boolean' || isMap(options)) return invalidArgument('options', options, 'an object')
   for (const name in options) {
     if (names.includes(name)) continue
     const hint = advice?.has(name) === true ? `; ${advice.get(name)}` : suggestion(name, names)
@@ -143,16 +143,18 @@ export function requireKnownOptions (
   if (problem !== undefined) throw problem
 }
 
-/** For calls that earlier versions accepted with any options, and that therefore must not throw. */
-export function warnOfUnknownOptions (call: string, options: object | undefined, names: readonly string[]): void {
-  const problem = optionsProblem(options, names)
-  if (problem !== undefined) warnOnce(`${call} ignores an option: ${problem.message}`)
+/** Converts a Map, in which `Object.entries` and a spread find nothing. Anything else is returned as it is. */
+export const fromMap = <T>(value: T): T => isMap(value) ? Object.fromEntries(value) as T : value
+
+/** Returns the message, or a copy if its headers are in a Map. */
+export function withPlainHeaders<Message> (message: Message): Message {
+  const headers = (message as RawMessage | undefined)?.headers
+  // The first test is the cheaper one.
+  return isIterable(headers) && isMap(headers) ? { ...message, headers: fromMap(headers) } : message
 }
 
-/** `Object.entries` finds nothing in a Map. */
-export function warnOfMap (name: string, value: unknown): void {
-  if (isMap(value as object)) warnOnce(`${name} in a Map is ignored: pass Object.fromEntries(${name})`)
-}
+const isIterable = (value: unknown): boolean =>
+  (value as Iterable<unknown> | undefined)?.[Symbol.iterator] !== undefined
 
 const sendForms = 'write send({ topic, value }) for one message, or sendBatch([{ topic, value }, …]) for several'
 
@@ -170,11 +172,8 @@ export function messageProblem (message: RawMessage): RingMQError | undefined {
 }
 
 function headersProblem (headers: NonNullable<RawMessage['headers']>): RingMQError | undefined {
-  if (typeof headers !== 'object' || headers === null) {
-    return invalidArgument('headers', headers, 'an object with the value of each header')
-  }
-  if (Symbol.iterator in headers && isMap(headers as object)) {
-    warnOnce('headers in a Map are not sent: pass Object.fromEntries(headers)')
+  if (typeof headers !== 'object' || headers === null || isIterable(headers)) {
+    return invalidArgument('headers', headers, 'an object or a Map with the value of each header')
   }
   for (const name of Object.keys(headers)) {
     const value = headers[name]

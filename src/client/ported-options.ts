@@ -2,6 +2,7 @@
  * Accepts the options of Go-Queue's client, in camel case, for programs that were ported from it. An option with a
  * counterpart here works under its old name. The others are ignored, with a warning that says what replaces them.
  */
+import { RingMQError } from './errors/error.ts'
 import { warnOnce } from './warnings.ts'
 
 interface Ported {
@@ -37,13 +38,11 @@ export function portedOptions<Options extends object> (options: Options, { renam
   const result: Record<string, unknown> = {}
   for (const [name, value] of Object.entries(options)) {
     const counterpart = Object.hasOwn(renamed, name) ? renamed[name]! : name
-    const instead = Object.hasOwn(replaced, name)
-      ? replaced[name]
-      : counterpart !== name && counterpart in options
-      ? `${counterpart} is given, too`
-      : undefined
-    if (instead === undefined) result[counterpart] = value
-    else warnOnce(`option ${name} has no effect: ${instead}`)
+    if (counterpart !== name && counterpart in options) {
+      throw new RingMQError('INVALID_ARGUMENT', `${name} is another name for ${counterpart}; give only ${counterpart}`)
+    }
+    if (Object.hasOwn(replaced, name)) warnOnce(`option ${name} has no effect: ${replaced[name]}`)
+    else result[counterpart] = value
   }
   return result as Options
 }

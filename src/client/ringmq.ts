@@ -6,11 +6,12 @@ import { recogniseCopies } from '../base/host/copies.ts'
 import { ClientQueue } from '../jobs/client-queue.ts'
 import type { JobQueue } from '../jobs/job-queue.ts'
 import { Admin } from './admin/admin.ts'
-import { type Bytes, warnOfUnknownOptions } from './arguments.ts'
+import { type Bytes, requireKnownOptions } from './arguments.ts'
 import { clusterAt, type RingMQOptions } from './cluster/cluster-options.ts'
 import type { Cluster, ClusterOptions } from './cluster/cluster.ts'
 import { Consumer } from './consumer/consumer.ts'
 import type { ConsumerOptions, TransactionalConsumerOptions } from './consumer/consumer-options.ts'
+import { GroupConsumer } from './consumer/group-consumer.ts'
 import { type CloseOptions, Runs } from './runs.ts'
 import { DelayedProducer, type DelayedProducerOptions } from './delayed/delayed-producer.ts'
 import { RingMQError } from './errors/error.ts'
@@ -25,6 +26,7 @@ import { DeadLetters, type DeadLettersOptions } from './retries/dead-letters.ts'
 import { RetryingConsumer, type RetryingConsumerOptions } from './retries/retrying-consumer.ts'
 import { type TransactionOptions, TransactionProducer } from './half/transaction-producer.ts'
 import { ShareConsumer, type ShareConsumerOptions } from './share/share-consumer.ts'
+import { refuseSurplusArguments } from './surplus-arguments.ts'
 import { Table, type TableOptions } from './table/table.ts'
 import { TransactionalConsumer } from './transactions/transactional-consumer.ts'
 
@@ -94,7 +96,7 @@ export class RingMQ {
   delayedProducer<Key = Bytes, Value = Bytes> (
     options?: DelayedProducerOptions<Key, Value>
   ): DelayedProducer<Key, Value> {
-    warnOfUnknownOptions('delayedProducer', options, ['serializers', 'onOutcome'])
+    requireKnownOptions(options, ['serializers', 'onOutcome'])
     return this.#delayedProducer.withOptions(options)
   }
 
@@ -285,3 +287,15 @@ export class RingMQ {
   }
 }
 recogniseCopies(RingMQ, 'RingMQ')
+
+// `Producer` checks its own arguments, because a wrapper would slow down `send`.
+refuseSurplusArguments(RingMQ)
+refuseSurplusArguments(Admin, ['releaseSlots', 'skipMessage', 'rebalance'])
+refuseSurplusArguments(OrderedProducer)
+refuseSurplusArguments(DelayedProducer, ['stats', 'listSchedules'])
+refuseSurplusArguments(TransactionProducer, ['sendTransactional'])
+refuseSurplusArguments(GroupConsumer)
+refuseSurplusArguments(Consumer, ['run', 'forEach'])
+refuseSurplusArguments(Reader)
+refuseSurplusArguments(Table, ['ready', 'catchUp'])
+refuseSurplusArguments(DeadLetters, ['list', 'show', 'redrive', 'drop', 'handleFailedMessage'])

@@ -1,9 +1,6 @@
-/** Warns of a mistake in the program that the SDK tolerates, because earlier versions did. */
+/** Warns of a call that may be meant, and that harms nobody if it is not. Any other mistake is an error. */
 
-/**
- * The maximum number of distinct warnings. Each unknown message field causes its own warning, and a program that uses
- * data as field names would produce them without end.
- */
+/** The maximum number of distinct warnings, whose texts may contain names from the program's data. */
 const warningsMax = 100
 /** The keys of the warnings so far. Tests clear it. */
 export const warned = new Set<string>()

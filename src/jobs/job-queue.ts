@@ -2,6 +2,7 @@
 import { copyArgument } from '../base/copy-argument.ts'
 import { libraryVersion, recogniseCopies, sharedByCopies } from '../base/host/copies.ts'
 import { searchBounds } from '../protocol/domain/job-search.ts'
+import { refuseSurplusArguments } from '../client/surplus-arguments.ts'
 import { unlessAborted } from '../client/arguments.ts'
 import { invalidArgument, RingMQError, shown } from '../client/errors/error.ts'
 import type { JobScheduleTiming } from '../client/schedule-timing.ts'
@@ -681,6 +682,27 @@ export class JobQueue {
   }
 }
 recogniseCopies(JobQueue, 'JobQueue')
+refuseSurplusArguments(JobQueue, [
+  'close',
+  'stop',
+  'put',
+  'add',
+  'reserve',
+  'reserveBatch',
+  'empty',
+  'complete',
+  'release',
+  'bury',
+  'touch',
+  'search',
+  'peekNext',
+  'waitFor',
+  'deleteSchedule',
+  'getSchedule',
+  'pauseSchedule',
+  'resumeSchedule',
+  'triggerSchedule'
+])
 
 const noSchedule = (name: string, topic: string | undefined): RingMQError =>
   new RingMQError('NOT_FOUND', `no schedule ${topic === undefined ? '' : `of ${shown(topic)} `}is named ${shown(name)}`)

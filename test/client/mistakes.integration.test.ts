@@ -32,18 +32,6 @@ t.test('close warns once of a bare duration, but not of what a listener gets', a
   t.equal(warnings.length, 1)
 })
 
-t.test('send warns once of options after the message, but not of an index', async t => {
-  const { client } = await openNumbers(t)
-  const warnings = warningsOf(t)
-  const producer = client.producer()
-  await Promise.all([message, message].map(producer.send, producer))
-  t.same(warnings, [])
-  await Reflect.apply(producer.send, producer, [message, { delay: '1h' }])
-  t.match(warnings, [/ignore options after the message/])
-  await Reflect.apply(producer.sendBatch, producer, [[message], { delay: '1h' }])
-  t.equal(warnings.length, 1)
-})
-
 t.test('the durations of jobs that were probably meant in seconds are refused', async t => {
   await using queue = await new JobQueue().start()
   const refusal = (start: string) => ({ code: 'INVALID_ARGUMENT', message: new RegExp(`^${start} needs a unit`) })

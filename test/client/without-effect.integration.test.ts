@@ -64,8 +64,7 @@ t.test('an idempotency key in a topic without deduplication', async t => {
 })
 
 t.test('calls of the SDK', async t => {
-  const letters = client.deadLetters({ group: 'readers', topic: 'plain' })
-  const [idle, map] = [{ 'compression.gzip.level': '5' }, new Map([['retention.ms', '1d']]) as never]
+  const idle = { 'compression.gzip.level': '5' }
   const cases: Array<[RegExp, () => unknown]> = [
     [/^deleteGroup has found no group raeders/, () => admin.deleteGroup('raeders')],
     [/compression.gzip.level is accepted, but has no effect/, () => admin.createTopic({ name: 'idle', config: idle })],
@@ -73,20 +72,13 @@ t.test('calls of the SDK', async t => {
     [/compression.gzip.level is accepted/, () => admin.alterTopicDefaults(idle)],
     [/no setting retention.mss to reset/, () => admin.alterTopic('plain', { 'retention.mss': null })],
     [/interval.ms is accepted/, () => admin.alterGroup('readers', { 'consumer.assignment.interval.ms': '1' })],
-    [/^config in a Map is ignored/, () => admin.alterTopic('plain', map)],
-    [/^below in a Map is ignored/, () => admin.deleteRecords('plain', map)],
-    [/^values in a Map is ignored/, () => admin.setQuotas({ clientId: 'shop' }, map)],
-    [/^throttle has no effect without execute/, () => admin.rebalance({ throttle: '1MB' })],
-    [/^drop ignores an option: .* dryRun/, () => letters.drop({ all: true }, { dryRun: true } as never)],
-    [/^redrive ignores an option: .* limit/, () => letters.redrive({ all: true }, { limit: 1 } as never)],
-    [/^delayedProducer ignores an option: .* acks/, () => client.delayedProducer({ acks: 'none' } as never)]
+    [/^throttle has no effect without execute/, () => admin.rebalance({ throttle: '1MB' })]
   ]
   for (const [warning, call] of cases) t.match(await warningsOf(t, call), [warning], String(call))
   const effective = async (): Promise<void> => {
     await admin.alterTopic('plain', { 'retention.ms': '30d', 'compression.gzip.level': null })
     await admin.resetOffsets('brief', { topic: 'plain', to: 'earliest' })
     await admin.deleteGroup('brief')
-    await letters.drop({ all: true }, { signal: undefined })
   }
   t.strictSame(await warningsOf(t, effective), [])
 })
@@ -157,13 +149,16 @@ t.test('routes of the HTTP API', async t => {
     [['PATCH /groups/readers/settings', { 'share.assignment.interval.ms': '1' }], /interval.ms is accepted/],
     [['POST /tubes/routes/reserve', { wait: '1s' }], /^the body is ignored/],
     [['POST /tubes/routes/reserve', {}], undefined],
-    [['PUT /groups/readers/offsets', { offsets, dryRun: true }], /has no dryRun/],
     [['PUT /groups/readers/offsets', { offsets, items: [] }], undefined],
     [['DELETE /cluster/rebalance'], /^no move of a rebalance was left/],
-    [[`POST /jobs/${id}/touch?token=${token}&delay=1m&error=x`], /^touch ignores \?delay=; touch ignores \?error=$/],
-    [[`POST /jobs/${id}/touch?token=${token}`, { delay: '1m' }], /^the body is ignored without \?error=/],
     [[`POST /jobs/${id}/release?token=${token}&delay=1m&priority=1&error=x`, 'stack'], undefined]
   ]
+  const refused: Array<Parameters<typeof api>> = [
+    ['PUT /groups/readers/offsets', { offsets, dryRun: true }],
+    [`POST /jobs/${id}/touch?token=${token}&delay=1m`],
+    [`POST /jobs/${id}/release?token=${token}`, { delay: '1m' }]
+  ]
+  for (const call of refused) t.equal((await api(...call)).status, 400, call[0])
   for (const [call, warning] of cases) {
     const header = await headerOf(t, ...call)
     if (warning === undefined) t.equal(header, undefined, call[0])

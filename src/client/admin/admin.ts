@@ -6,7 +6,7 @@ import { fewestReplicas } from '../../protocol/domain/placement/risks.ts'
 import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import { groupChangeWarnings, topicChangeWarnings } from './settings-without-effect.ts'
 import { withoutUnit } from '../../config/topic-config.ts'
-import { optionsProblem, requireKnownOptions, requireObject, topicProblem, warnOfMap } from '../arguments.ts'
+import { fromMap, optionsProblem, requireKnownOptions, requireObject, topicProblem } from '../arguments.ts'
 import type { Cluster, CreatedTopic, PartitionInfo, TopicInfo } from '../cluster/cluster.ts'
 import { requireWhole } from '../consumer/consumer-options.ts'
 import { BrokerError, ignoreDenial, withLaterRetry } from '../errors/broker-error.ts'
@@ -225,6 +225,7 @@ export class Admin {
    * @example await admin.alterTopic('orders', { 'retention.ms': '86400000', 'max.message.bytes': null })
    */
   async alterTopic (name: string, config: Readonly<Record<string, string | null>>): Promise<void> {
+    config = fromMap(config)
     requireObject('config', config, "{ 'retention.ms': '86400000' }")
     warnOfChanges(config, topicChangeWarnings)
     config = copyArgument(config)
@@ -252,6 +253,7 @@ export class Admin {
    * @example await admin.alterTopicDefaults({ 'retention.ms': '30d', 'min.insync.replicas': null })
    */
   async alterTopicDefaults (config: Readonly<Record<string, string | null>>): Promise<void> {
+    config = fromMap(config)
     requireObject('config', config, "{ 'retention.ms': '30d' }")
     warnOfChanges(config, topicChangeWarnings)
     const changes = Object.entries(config).map(([name, value]) => ({
@@ -269,7 +271,7 @@ export class Admin {
    * @example await client.admin().deleteRecords('orders', { 0: 1000 })
    */
   async deleteRecords (name: string, below: Readonly<Record<number, number>>): Promise<Record<number, number>> {
-    warnOfMap('below', below)
+    below = fromMap(below)
     const offsets = Object.entries(below ?? {}).map(([partition, offset]) => [Number(partition), offset] as const)
     for (const [partition, offset] of offsets) {
       if (!Number.isSafeInteger(offset) || offset < 0) throw invalidArgument(`below.${partition}`, offset, 'an offset')
@@ -367,6 +369,7 @@ export class Admin {
    */
   async alterGroup (group: string, config: Readonly<Record<string, string | null>>): Promise<void> {
     requireGroup(group)
+    config = fromMap(config)
     requireObject('config', config, "{ 'ringmq.share.order': 'key' }")
     warnOfChanges(config, groupChangeWarnings)
     const changes = Object.fromEntries(
@@ -536,8 +539,7 @@ export class Admin {
   async setQuotas (entity: QuotaEntity, values: QuotaChanges, options?: RestrictionOptions): Promise<void> {
     entity = copyArgument(entity)
     options = copyArgument(options)
-    warnOfMap('values', values)
-    values = copyArgument(values)
+    values = copyArgument(fromMap(values))
     await this.#security(async admin => await admin.setQuotas(entity, values, options))
   }
 
@@ -554,8 +556,7 @@ export class Admin {
    * @example await admin.setPrefixQuota('shop-*', { jobs: 100_000, partitions: 200 })
    */
   async setPrefixQuota (name: string, limits: PrefixLimits<number | null>): Promise<void> {
-    warnOfMap('limits', limits)
-    limits = copyArgument(limits)
+    limits = copyArgument(fromMap(limits))
     await this.#admit(async ({ router }) =>
       await (await import('./prefix-quotas.ts')).setPrefixQuota(router.cluster, name, limits)
     )
@@ -666,7 +667,8 @@ export function creationOf (topic: NewTopic): (cluster: Cluster) => Promise<Crea
   requireObject('topic', topic, "{ name: 'orders', partitions: 3 }")
   const problem = optionsProblem(topic, topicOptions, topicAdvice) ?? topicProblem(topic.name)
   if (problem !== undefined) throw problem
-  const { name, partitions = -1, replicas = -1, config = {} } = topic
+  const { name, partitions = -1, replicas = -1 } = topic
+  const config = fromMap(topic.config ?? {})
   for (const [what, count] of Object.entries({ partitions, replicas })) {
     if (count !== -1 && !isCount(count)) throw invalidArgument(what, count, 'a whole number from 1 on')
   }
@@ -709,7 +711,6 @@ function requireGroup (name: string): void {
 }
 
 function warnOfChanges (config: Readonly<Record<string, unknown>>, warningsOf: typeof topicChangeWarnings): void {
-  warnOfMap('config', config)
   for (const warning of warningsOf(config)) warnOnce(warning)
 }
 

@@ -43,7 +43,7 @@ import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { LazyParts } from '../producer/lazy-parts.ts'
 import { parseMessageId } from './message-id.ts'
 import type { OutcomePoller } from './outcome-poller.ts'
-import { delivery, messageToSendProblem, produceFields, warnOfSendOptions } from '../producer/message-to-send.ts'
+import { delivery, messageToSendProblem, produceFields } from '../producer/message-to-send.ts'
 import { checkedMessage, type OutgoingMessage } from '../producer/outgoing-message.ts'
 import { type AnySerializers, checkSerializers, serialized, type SerializerOptions } from '../producer/serializers.ts'
 import { type ScheduleTiming, timingOf } from '../schedule-timing.ts'
@@ -157,7 +157,6 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * @example const { id } = await delayed.send({ topic: 'orders', value: 'check payment', delay: '30m' })
    */
   async send (message: OutgoingMessage<Key, Value>): Promise<SentDelayed> {
-    warnOfSendOptions(arguments[1])
     const checked = checkedMessage(serialized(message, this.#serializers), 'key')
     const delay = checked[delivery]
     if (delay === undefined) throw invalidArgument('delay', delay, `a Date, or ${allowedDuration}`)

@@ -19,7 +19,8 @@ import {
   requireKnownOptions,
   requireObject,
   requireTopics,
-  unlessAborted
+  unlessAborted,
+  withPlainHeaders
 } from '../arguments.ts'
 import type { DelayedMessage } from '../delayed/delayed-message.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
@@ -154,6 +155,7 @@ export class TransactionProducer {
     message: ProduceMessage,
     options: SendOptions = {}
   ): Promise<TransactionResult> {
+    message = withPlainHeaders(message)
     const { group, topics, listener } = this.#options
     const { transactionId = uuidHex(cryptoRandom), checkAfter, signal } = options
     const problem = messageToSendProblem(message, 'key', produceFields) ?? optionsProblem(options, sendOptionNames)
@@ -227,6 +229,7 @@ export class TransactionProducer {
     if (parseMessageId(messageId) === undefined) {
       throw invalidArgument('messageId', messageId, 'the id of a half message, such as 4f1c22ab-0-17')
     }
+    requireKnownOptions(options, ['signal'])
     return await unlessAborted(options?.signal, async () => await (await this.#parts).decide(messageId, decision))
   }
 

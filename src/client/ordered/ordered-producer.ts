@@ -10,13 +10,11 @@ import {
   messageToSendProblem,
   type RawSend,
   sendFields,
-  type SentMessage,
-  warnOfSendOptions
+  type SentMessage
 } from '../producer/message-to-send.ts'
 import type { GroupedMessage, OrderedWriter } from './ordered-writer.ts'
 import type { ProducerOptions } from '../producer/producer-options.ts'
 import { type AnySerializers, checkSerializers, serialized } from '../producer/serializers.ts'
-import { warnOnce } from '../warnings.ts'
 import { detachContent } from '../producer/copy-message.ts'
 
 /**
@@ -78,7 +76,6 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
    * @example await producer.send({ topic: 'orders', messageGroup: 'anna', value: 'paid' })
    */
   async send (message: OrderedMessage<Key, Value> & { readonly topic: string }): Promise<SentMessage> {
-    warnOfSendOptions(arguments[1])
     return await this.#sendOne(this.#grouped(message?.topic, message?.messageGroup, message))
   }
 
@@ -87,7 +84,6 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
     topic: string,
     messages: ReadonlyArray<OrderedMessage<Key, Value>>
   ): Promise<SentMessage[]> {
-    warnOfSendOptions(arguments[2])
     if (!Array.isArray(messages)) {
       throw invalidArgument('messages', messages, "a list such as [{ messageGroup: 'anna', value: 'paid' }]")
     }
@@ -100,7 +96,6 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
     messageGroup: string,
     messages: ReadonlyArray<MessageContent<Key, Value>>
   ): Promise<SentMessage[]> {
-    warnOfSendOptions(arguments[3])
     if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ value: 'paid' }]")
     return await this.#send(messages.map(content => this.#grouped(topic, messageGroup, content)))
   }
@@ -112,7 +107,6 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
     key: Key | null | undefined,
     value: Value | null
   ): Promise<SentMessage> {
-    warnOfSendOptions(arguments[4])
     return await this.#sendOne(this.#grouped(topic, messageGroup, { key, value }))
   }
 
@@ -121,7 +115,6 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
     readonly orderKey: string
     readonly message: Omit<MessageToSend<Key, Value>, 'partition'>
   }): Promise<SentMessage> {
-    warnOfSendOptions(arguments[1])
     return await this.#sendOne(this.#grouped(message?.topic, orderKey, message))
   }
 
@@ -139,7 +132,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
     }
     const content = serialized<RawSend>(given, this.#serializers)
     if (content?.partition !== undefined && !('offset' in content)) {
-      warnOnce('the partition of an ordered message has no effect: its message group chooses the partition')
+      throw invalidArgument('partition', content.partition, 'none, because the message group chooses the partition')
     }
     const message = { ...content, topic, key: content?.key ?? messageGroup, messageGroup, partition: undefined }
     const problem = messageToSendProblem(message, 'key', fields)

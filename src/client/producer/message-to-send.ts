@@ -13,11 +13,10 @@ import {
   type ProduceMessage,
   type RawMessage
 } from '../arguments.ts'
-import { conditionNames, type Delay, type DelayConditions } from '../delayed/delay-conditions.ts'
-import type { CancelOption, ImmediateCondition } from '../delayed/immediate-condition.ts'
+import { conditionNames, type Delay } from '../delayed/delay-conditions.ts'
+import type { ImmediateCondition } from '../delayed/immediate-condition.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { AnyPartitioner } from './producer-options.ts'
-import { isNewWarning, warnOnce } from '../warnings.ts'
 
 /**
  * A message to send. To forward a consumed message, pass it with another topic. It then gets a new partition and
@@ -87,9 +86,20 @@ recogniseCopies(SendBatchError, 'SendBatchError')
 export const produceFields: readonly string[] = ['topic', 'value', 'key', 'headers', 'partition', 'timestamp']
 export const sendFields: readonly string[] = [...produceFields, 'delay']
 export const transactionFields: readonly string[] = [...sendFields, 'cancelDelayed']
+/** The further fields of a message that was read, as by a consumer or from the dead letters. It may be sent on. */
+const readFields = new Set([
+  'offset',
+  'attempt',
+  'attempts',
+  'id',
+  'error',
+  'firstFailure',
+  'lastFailure',
+  'unreadable'
+])
 
 /**
- * Returns an error if the message is invalid, and undefined otherwise. An unknown field causes a warning.
+ * Returns an error if the message is invalid, and undefined otherwise.
  * @param fields  the fields that the calling method supports
  */
 export function messageToSendProblem (
@@ -103,22 +113,14 @@ export function messageToSendProblem (
   if (delay !== undefined && fields.includes('delay') && durationMs(delay) === undefined) {
     return invalidArgument('delay', delay, allowedDuration)
   }
-  if (isPassedOn(message, partitioner)) {
-    const { delayName, cancelDelayed, cancel, replace, hold } = message as DelayConditions & CancelOption
-    if ((delayName ?? cancelDelayed ?? cancel ?? replace ?? hold) === undefined) return undefined
-    for (const name in message) if (!fields.includes(name)) warnOfField(message, name, fields)
-    return undefined
-  }
   for (const name in message) {
     // Checking the common names first keeps this loop cheap enough to run for every message.
-    if (name !== 'topic' && name !== 'value' && name !== 'key' && !fields.includes(name)) {
-      // Without its name, a message could be neither found nor cancelled, so a warning is not enough.
-      if (name === 'ownId' && message[name as keyof RawSend] != null) {
-        return new RingMQError('INVALID_ARGUMENT', `there is no field ownId${suggestion(name, conditionNames)}`)
-      }
-      warnOfField(message, name, fields)
-    }
+    if (name === 'topic' || name === 'value' || name === 'key' || fields.includes(name)) continue
+    if (name === 'repeatedHeaders' || (readFields.has(name) && 'offset' in message)) continue
+    const value: unknown = message[name as keyof RawSend]
+    if (value != null && typeof value !== 'function') return fieldProblem(name, fields)
   }
+  if (isPassedOn(message, partitioner)) return undefined
   const { partition, timestamp } = message
   if (partition === undefined ? partitioner === 'manual' : !Number.isInteger(partition) || partition < 0) {
     return invalidArgument(
@@ -132,14 +134,12 @@ export function messageToSendProblem (
     : invalidArgument('timestamp', timestamp, allowedMoment)
 }
 
-function warnOfField (message: object, name: string, fields: readonly string[]): void {
-  const value: unknown = message[name as keyof object]
-  if (!isNewWarning(name) || value === undefined) return
+function fieldProblem (name: string, fields: readonly string[]): RingMQError {
   const isCondition = conditionNames.some(known => known === name) || name === 'cancelDelayed'
-  // A message with an `offset` was consumed and is being forwarded. Its extra fields and methods are expected.
-  if ('offset' in message && (!isCondition || typeof value === 'function')) return
-  const hint = isCondition ? `; ${conditionHint(name, fields)}` : suggestion(name, fields)
-  warnOnce(`the field ${name} of a message has no effect in this call${hint}`, name)
+  const hint = isCondition
+    ? `; ${conditionHint(name, fields)}`
+    : suggestion(name, name === 'ownId' ? conditionNames : fields) || `; the fields are ${fields.join(', ')}`
+  return new RingMQError('INVALID_ARGUMENT', `there is no field ${name} in this call${hint}`)
 }
 
 function conditionHint (name: string, fields: readonly string[]): string {
@@ -170,9 +170,3 @@ export function namedTimestamp (message: RawMessage, partitioner: AnyPartitioner
 
 export const noSuchPartition = ({ topic, partition }: RawMessage, count: number): RingMQError =>
   invalidArgument('partition', partition, `0 to ${count - 1} in topic ${topic}`)
-
-/** Warns if options are passed after the message. A number is tolerated, because `map` and `forEach` pass an index. */
-export function warnOfSendOptions (extra: unknown): void {
-  if (typeof extra !== 'string' && (typeof extra !== 'object' || extra === null)) return
-  warnOnce("calls that send ignore options after the message: write { topic, value, delay: '1h' }")
-}

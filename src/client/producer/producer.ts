@@ -2,7 +2,7 @@
 import { type Bytes, type CallOptions, requireKnownOptions } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { LazyParts } from './lazy-parts.ts'
-import { type RawSend, type SentMessage, warnOfSendOptions } from './message-to-send.ts'
+import type { RawSend, SentMessage } from './message-to-send.ts'
 import { checkedMessage, type OutgoingMessage } from './outgoing-message.ts'
 import type { Handlers } from '../runs.ts'
 import type { OpenTransaction } from '../transactions/open-transaction.ts'
@@ -12,6 +12,7 @@ import { type AnySerializers, checkSerializers, serialized } from './serializers
 import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import type { Transaction } from '../transactions/transaction.ts'
 import { copyMessage } from './copy-message.ts'
+import { refuseSurplus } from '../surplus-arguments.ts'
 
 const callOptionNames = ['signal'] as const satisfies ReadonlyArray<keyof CallOptions>
 
@@ -58,9 +59,9 @@ export class Producer<Key = Bytes, Value = Bytes> {
    * @example await producer.send({ topic: 'orders', value: 'check payment', delay: '30m', delayName: 'check-17' })
    */
   send (message: OutgoingMessage<Key, Value>): Promise<SentMessage> {
-    if (arguments.length > 1) warnOfSendOptions(arguments[1])
     let checked: RawSend
     try {
+      if (arguments.length > 1) refuseSurplus('send', arguments[1])
       checked = this.#checked(message)
     } catch (problem) {
       return Promise.reject(problem)
@@ -83,7 +84,7 @@ export class Producer<Key = Bytes, Value = Bytes> {
    * @example await producer.sendBatch(lines.map(value => ({ topic: 'lines', value })))
    */
   async sendBatch (messages: ReadonlyArray<OutgoingMessage<Key, Value>>): Promise<SentMessage[]> {
-    warnOfSendOptions(arguments[1])
+    refuseSurplus('sendBatch', arguments[1])
     if (!Array.isArray(messages)) {
       throw invalidArgument('messages', messages, "a list such as [{ topic: 'orders', value: 'a lamp' }]")
     }
@@ -98,6 +99,7 @@ export class Producer<Key = Bytes, Value = Bytes> {
    * or failed. Errors are reported by the individual send calls, not by this method.
    */
   async flush (): Promise<void> {
+    refuseSurplus('flush', arguments[0])
     await this.#parts.use(({ writer }) => writer.flush())
   }
 
@@ -127,14 +129,12 @@ export class Producer<Key = Bytes, Value = Bytes> {
       throw invalidArgument('work', work, 'a function that sends the messages of the transaction')
     }
     requireKnownOptions(options, callOptionNames)
+    refuseSurplus('transaction', arguments[2])
     const { signal } = options
     const typed = (open: OpenTransaction): Transaction<Key, Value> => ({
       signal: open.signal,
-      send: (message, extra?: unknown) => {
-        warnOfSendOptions(extra)
-        return open.send(message, this.#serializers)
-      },
-      sendOffsets: (group, offsets) => open.sendOffsets(group, offsets)
+      send: (message, surplus?: unknown) => open.send(message, surplus, this.#serializers),
+      sendOffsets: (group, offsets, surplus?: unknown) => open.sendOffsets(group, offsets, surplus)
     })
     return await this.#parts.use(({ transactions, handlers }) =>
       handlers.track(() => transactions.run(open => work(typed(open)), signal))

@@ -1,6 +1,6 @@
 /** Turns the typed keys and values of a program into the text or bytes that are sent. */
 import { isPromise } from '../../base/host/realms.ts'
-import { type Bytes, requireKnownOptions } from '../arguments.ts'
+import { type Bytes, requireKnownOptions, withPlainHeaders } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 
 /**
@@ -44,7 +44,8 @@ export function checkSerializers (serializers: AnySerializers): AnySerializers {
  * validates the result like any other message.
  * @throws RingMQError  INVALID_ARGUMENT if a serializer throws
  */
-export function serialized<Message> (message: object, serializers: AnySerializers | undefined): Message {
+export function serialized<Message> (given: object, serializers: AnySerializers | undefined): Message {
+  const message = withPlainHeaders(given)
   if (serializers === undefined) return message as Message
   const result: { key?: unknown, value?: unknown } = { ...message }
   for (const name of names) {

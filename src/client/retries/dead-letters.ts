@@ -6,9 +6,10 @@ import {
   type CallOptions,
   messageProblem,
   optionsProblem,
+  requireKnownOptions,
   requireObject,
   topicProblem,
-  warnOfUnknownOptions
+  withPlainHeaders
 } from '../arguments.ts'
 import { Deserializer, type DeserializerOptions, type Deserializers } from '../consumer/deserializers.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
@@ -122,6 +123,7 @@ export class DeadLetters<Key = Buffer, Value = Buffer> {
 
   /** Returns the dead letter with this id, or undefined if it does not exist or was already redriven or dropped. */
   async show (id: string, options: CallOptions = {}): Promise<DeadLetter<Key, Value> | undefined> {
+    requireKnownOptions(options, ['signal'])
     const letters = this.list({ ids: [id], ...options })
     const [letter] = await this.#call(async () => await Array.fromAsync(letters))
     return letter
@@ -140,7 +142,7 @@ export class DeadLetters<Key = Buffer, Value = Buffer> {
    */
   async redrive (choice: DeadLetterChoice, options: CallOptions = {}): Promise<number> {
     const isChosen = explicitChoice(choice)
-    warnOfUnknownOptions('redrive', options, ['signal'])
+    requireKnownOptions(options, ['signal'])
     const { signal } = options
     return await this.#call(async ({ box }) => await box.settle('redrive', isChosen, signal))
   }
@@ -155,7 +157,7 @@ export class DeadLetters<Key = Buffer, Value = Buffer> {
    */
   async drop (choice: DeadLetterChoice, options: CallOptions = {}): Promise<number> {
     const isChosen = explicitChoice(choice)
-    warnOfUnknownOptions('drop', options, ['signal'])
+    requireKnownOptions(options, ['signal'])
     const { signal } = options
     return await this.#call(async ({ box }) => await box.settle('drop', isChosen, signal))
   }
@@ -174,6 +176,7 @@ export class DeadLetters<Key = Buffer, Value = Buffer> {
     failure: Error | FailureInfo,
     options: HandleOptions = {}
   ): Promise<{ readonly due: Date | null }> {
+    message = withPlainHeaders(message)
     const problem = messageProblem(message) ?? optionsProblem(options, ['transaction'])
     if (problem !== undefined) throw problem
     const [copy, reason, { transaction }] = [copyMessage(message), copyArgument(failure), options]

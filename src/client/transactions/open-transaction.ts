@@ -24,6 +24,7 @@ import { produceBatches, type ProduceResult } from '../cluster/wire.ts'
 import { SharedRequests } from '../producer/shared-requests.ts'
 import { isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
 import { checkedInTransaction } from '../producer/outgoing-message.ts'
+import { refuseSurplus } from '../surplus-arguments.ts'
 import { DelayedInTransaction } from './delayed-in-transaction.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 
@@ -148,8 +149,9 @@ export class OpenTransaction implements Transaction {
     return undefined
   }
 
-  send (given: MessageToSend<unknown, unknown>, serializers?: AnySerializers): Promise<SentMessage> {
+  send (given: MessageToSend<unknown, unknown>, surplus?: unknown, serializers?: AnySerializers): Promise<SentMessage> {
     return this.#track(async () => {
+      refuseSurplus('send', surplus)
       const message = checkedInTransaction(serialized<RawSend>(given, serializers), this.#settings.partitioner)
       if (message[condition] !== undefined) {
         message[condition].waits = this.#delayed?.hasUsed(message[condition]) === true
@@ -158,8 +160,9 @@ export class OpenTransaction implements Transaction {
     })
   }
 
-  sendOffsets (group: string | GroupMemberName, offsets: readonly OffsetToCommit[]): Promise<void> {
+  sendOffsets (group: string | GroupMemberName, offsets: readonly OffsetToCommit[], surplus?: unknown): Promise<void> {
     return this.#track(async () => {
+      refuseSurplus('sendOffsets', surplus)
       const owner = typeof group === 'string' ? { group } : copyArgument(group)
       if (typeof owner?.group !== 'string' || owner.group === '') {
         throw invalidArgument('group', group, 'the name of a consumer group, or { group, memberId, generation }')

@@ -1,6 +1,7 @@
 /** Runs a handler for each job of a topic, for programs that do not want to reserve and finish jobs by hand. */
 import { recogniseCopies } from '../../base/host/copies.ts'
 import { isPlainObject, isUint8Array } from '../../base/host/realms.ts'
+import { refuseSurplusArguments } from '../../client/surplus-arguments.ts'
 import { RingMQError, shown } from '../../client/errors/error.ts'
 import type { JobScheduleTiming } from '../../client/schedule-timing.ts'
 import { warnOnce } from '../../client/warnings.ts'
@@ -253,3 +254,4 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
   }
 }
 recogniseCopies(Task, 'Task')
+refuseSurplusArguments(Task, ['put', 'add', 'child', 'setSchedule', 'empty', 'waitFor', 'close'])

@@ -173,8 +173,6 @@ t.test('a send with cancel succeeds wherever it did without effect', async t => 
   const forwarded = { topic: compacted, key: 'k', value: '', offset: 3, release: () => {} }
   t.notOk('matched' in await producer.send(forwarded as never))
   t.strictSame(warnings(), [])
-  await producer.send({ ...forwarded, cancel: '' } as never)
-  t.match(warnings().map(({ args }) => args[0]), [/field cancel .* no effect/])
 
   const topic = await create('deduplicated', { 'ringmq.dedup': 'id' })
   for (const acks of ['all', 'leader', 'none'] as const) {
@@ -326,10 +324,10 @@ t.test('a transaction names a message and cancels one in any topic, at its commi
   t.strictSame(values, new Set(['paid']), 'consumers see no record of a cancellation')
 
   await inTransaction(key => [reminder(key)])
-  resetWarnings(t)
-  const warnings = t.capture(process, 'emitWarning')
-  await inTransaction(key => [{ topic: reminders, key, value: '', cancel: `remind-${key}` }])
-  t.match(warnings().map(({ args }) => args[0]), [/cancel of a message has no effect.* cancelDelayed/])
+  await t.rejects(inTransaction(key => [{ topic: reminders, key, value: '', cancel: `remind-${key}` }]), {
+    code: 'INVALID_ARGUMENT',
+    message: /no field cancel .* cancelDelayed/
+  })
   t.equal(await pendingIn(reminders), keys.length)
 })
 

@@ -6,9 +6,6 @@ import { messagesIn, readBatches } from '../../../src/client/reader/topic-reader
 import { parseAddress } from '../../../src/base/address.ts'
 import { type Broker, type ConsumedMessage, RingMQ } from '../../../src/index.ts'
 import { openNumbers } from '../consumer-kit.ts'
-import { resetWarnings } from '../../support/warnings.ts'
-
-resetWarnings(t)
 
 const topic = 'numbers'
 const listener = { executeLocalTransaction: () => 'commit' as const, checkLocalTransaction: () => 'commit' as const }
@@ -33,14 +30,6 @@ async function storedHeaders (t: Test, broker: Broker, count: number): Promise<s
     if (found.length >= count) break
   }
   return found
-}
-
-function warningsOf (t: Test): string[] {
-  const warnings: string[] = []
-  t.capture(process, 'emitWarning', (text: string) => {
-    warnings.push(text)
-  })
-  return warnings
 }
 
 t.test('messages without a key start at a random partition, and each topic has its own rotation', async t => {
@@ -131,20 +120,26 @@ t.test('a transaction delays messages in a topic that allows it, and fails in an
   )
 })
 
-t.test('a field without effect gets one warning, and the message is sent', async t => {
+t.test('headers and settings can be in a Map', async t => {
+  const { client, broker } = await openNumbers(t)
+  const message = { topic, value: 'x', headers: new Map([['tenant', 'a']]) as never }
+  await client.producer().send(message)
+  await client.producer().transaction(tx => tx.send(message))
+  await client.orderedProducer().send({ ...message, messageGroup: 'anna' })
+  await client.halfMessageProducer({ group: 'shop', topics: [topic], listener }).sendTransactional(message)
+  await client.delayedProducer().produceDelayedAfter(message, 0)
+  t.same(await storedHeaders(t, broker, 5), Array(5).fill('tenant=a'))
+  await client.admin().createTopic({ name: 'kept', config: new Map([['retention.bytes', '-1']]) as never })
+  await client.admin().alterTopic('kept', new Map([['retention.ms', '-1']]) as never)
+  t.same((await client.admin().getTopicInfo('kept')).config, { 'retention.bytes': '-1', 'retention.ms': '-1' })
+})
+
+t.test('a consumed message can be sent on as it is, also through map', async t => {
   const { client } = await openNumbers(t)
-  const warnings = warningsOf(t)
-  const misspelt = { topic, value: 'x', header: { a: 'b' } }
-  await client.producer().sendBatch([misspelt, misspelt])
-  await client.producer().send({ ...(await read(client, 1))[0]!, topic })
-  const twice = { topic, value: 'x', delay: '1h', partition: 0 }
-  await client.delayedProducer().produceDelayed(twice, '1h', { idempotencyKey: 'a' })
-  t.match(warnings, [
-    /field header .* headers/,
-    /field delay /,
-    /partition of a delayed message with an idempotency key/
-  ])
-  t.equal(warnings.length, 3)
+  const producer = client.producer()
+  await producer.send({ topic, value: 'x' })
+  const retried = { ...(await read(client, 1))[0]!, attempt: 2, firstFailure: new Date() }
+  t.match(await Promise.all([retried].map(producer.send, producer)), [{ offset: 1 }])
 })
 
 t.test('a list repeats a header, and a message that is passed on keeps its repeated headers', async t => {

@@ -94,8 +94,8 @@ export const groupRoutes = [
     return { items: page.items, offsets, incomplete: page.incomplete }
   }),
 
-  route(schemas.commitOffsets, async (context, { params: { group }, body, warnings }) => {
-    if (body['dryRun'] === true) warnings.push('this route has no dryRun, so the offsets are committed')
+  route(schemas.commitOffsets, async (context, { params: { group }, body }) => {
+    if (body['dryRun'] === true) throw invalid('this route has no dryRun; remove it to commit the offsets')
     await commit(context, group, body.offsets).catch((error: unknown) => {
       // A commit creates a missing group, so this error means that the name belongs to a share group.
       throw error instanceof BrokerError && error.code === 'GROUP_ID_NOT_FOUND' ? wrongType(group, 'share') : error

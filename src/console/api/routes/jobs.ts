@@ -154,14 +154,14 @@ export const jobRoutes = [
     return { count: ids.length - unchanged.length, unchanged }
   }),
 
-  route(schemas.changeJob, async (context, { params: { id, action }, query, body, warnings }) => {
+  route(schemas.changeJob, async (context, { params: { id, action }, query, body }) => {
     const { token = 0, delay, holdKey, priority, error } = query
     const given = { delay: delay > 0, priority: priority !== undefined, error: error !== undefined }
     for (const name of ['delay', 'priority', 'error'] as const) {
-      if (given[name] && !actionsTaking[name].includes(action)) warnings.push(`${action} ignores ?${name}=`)
+      if (given[name] && !actionsTaking[name].includes(action)) throw invalid(`${action} takes no ?${name}=`)
     }
     if (!error && /[^\s{}]/.test(Buffer.from(body.subarray(0, 100)).toString('latin1'))) {
-      warnings.push('the body is ignored without ?error=; options go in the query, and a result to /jobs/ID/result')
+      throw invalid('a body needs ?error=; options go in the query, and a result to /jobs/ID/result')
     }
     if (action === 'cancel') return await cancelJob(context, id)
     const { to, needsToken } = actions[action]
