@@ -7,7 +7,7 @@
  * rounds. That saves starting and warming processes, but such rounds share the luck of their processes.
  *
  * Each program has a broker of its own commit, whose CPU is measured too. The case `puts` has 100 puts in flight, and
- * `tasks` both puts its jobs and runs them. In `delayed`, every second message has an idempotency key.
+ * `tasks` both puts its jobs and runs them. In `delayed`, every second message has a name.
  */
 import { RingMQ } from '../src/index.ts'
 import { checkOut } from '../test/support/earlier-commit.ts'

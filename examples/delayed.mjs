@@ -11,7 +11,7 @@ const birthday = await producer.send({
   key: 'anna',
   value: 'buy flowers',
   delay: '20d',
-  idempotencyKey: 'flowers'
+  delayName: 'flowers'
 })
 
 for await (const { id, state, due } of delayed.list({ topic: 'reminders' })) {
@@ -21,7 +21,7 @@ for await (const { id, state, due } of delayed.list({ topic: 'reminders' })) {
 const moved = await delayed.reschedule(reminder.id, Date.now() + 3_600_000)
 console.log('moved to', moved.due.toISOString())
 
-const { state } = await delayed.cancel({ topic: 'reminders', idempotencyKey: 'flowers' })
+const { state } = await delayed.cancelNamed({ topic: 'reminders', delayName: 'flowers' })
 console.log(birthday.id, state)
 
 await delayed.cancel(reminder.id)

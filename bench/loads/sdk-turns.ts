@@ -101,8 +101,8 @@ const works = {
   delayed: (client: RingMQ, load: SdkTurns, producer = client.producer(), keys = 0) =>
     sending(load, async values =>
       await Promise.all(values.map((value, index) => {
-        const idempotencyKey = index % 2 === 0 ? undefined : `${process.pid}-${keys++}`
-        return producer.send({ topic: `${load.topic}-${process.pid}`, value, delay: '1h', idempotencyKey })
+        const delayName = index % 2 === 0 ? undefined : `${process.pid}-${keys++}`
+        return producer.send({ topic: `${load.topic}-${process.pid}`, value, delay: '1h', delayName })
       }))),
   puts: (client: RingMQ, load: SdkTurns) => putting(client, load, 100),
   'single-puts': (client: RingMQ, load: SdkTurns) => putting(client, load, 1),

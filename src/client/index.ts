@@ -66,8 +66,6 @@ export type {
   DelayedMessage,
   DelayedOutcome,
   DelayedStats,
-  KeyedName,
-  MessageName,
   NamedDelay,
   OutcomeListener,
   SentDelayed

@@ -150,7 +150,7 @@ type Serializing<Key, Value> = Writes<Key, 'key'> & Writes<Value, 'value'>
 /** Further parameters that no call can supply, unless a type needs a serializer. They exclude `client.producer()`. */
 type IfSerialized<Key, Value> = [Key | Value] extends [Bytes | null | undefined] ? [never] : []
 
-type Condition = Exclude<keyof DelayConditions, 'idempotencyKey' | 'cancel' | 'release' | 'partitionBy'>
+type Condition = Exclude<keyof DelayConditions, 'cancel' | 'release'>
 
 /** A message that has a delay, or no field that needs one. */
 type Effective = { delay: NonNullable<unknown> } | Partial<Record<Condition, undefined>>

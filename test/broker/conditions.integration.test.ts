@@ -37,7 +37,7 @@ t.test('kafkajs signals in compressed batches and transactions', async t => {
 
   const [failing] = await begin({ value: null, headers: { 'ringmq-delay-cancel': 'a' } })
   await broker.clock.advance('1m')
-  t.match(await delayed.query({ topic, idempotencyKey: 'a' }), { state: 'waiting', awaitsTransaction: true })
+  t.match(await delayed.queryNamed({ topic, delayName: 'a' }), { state: 'waiting', awaitsTransaction: true })
   await failing.abort()
   await until(async () => (await valuesOf(topic)).includes('a expired'))
 
@@ -57,11 +57,18 @@ t.test('kafkajs signals in compressed batches and transactions', async t => {
 t.test('a chain stays in one partition, and runs link by link', async t => {
   const topic = 'chain'
   await createTopic(raw, topic, 8)
-  const link = { hold: '30d', partitionBy: 'anna' } as const
-  const { id } = await delayed.produceDelayedAfter({ topic, value: 'third' }, '7d', { ...link, idempotencyKey: 'c' })
-  await delayed.produceDelayedAfter({ topic, value: 'second' }, '1d', { ...link, idempotencyKey: 'b', release: 'c' })
-  await delayed.produceDelayedAfter({ topic, value: 'first' }, '1h', { partitionBy: 'anna', release: 'b' })
-  t.match(await delayed.query({ topic, idempotencyKey: 'b', partitionBy: 'anna' }), { state: 'held', releases: 'c' })
+  const link = { hold: '30d' } as const
+  const { id } = await delayed.produceDelayedAfter({ topic, key: 'anna', value: 'third' }, '7d', {
+    ...link,
+    delayName: 'c'
+  })
+  await delayed.produceDelayedAfter({ topic, key: 'anna', value: 'second' }, '1d', {
+    ...link,
+    delayName: 'b',
+    release: 'c'
+  })
+  await delayed.produceDelayedAfter({ topic, key: 'anna', value: 'first' }, '1h', { release: 'b' })
+  t.match(await delayed.queryNamed({ topic, delayName: 'b' }), { state: 'held', releases: 'c' })
   const seen: number[] = []
   for (const step of ['1h', '23h', '1h', '6d', '1d']) {
     await broker.clock.advance(step)
@@ -69,23 +76,23 @@ t.test('a chain stays in one partition, and runs link by link', async t => {
   }
   t.same(seen, [1, 1, 2, 2, 3])
   await t.rejects(
-    delayed.produceDelayedAfter({ topic, value: 'x' }, 0, { idempotencyKey: 'a', release: 'b' }),
-    /partitionBy/
+    delayed.produceDelayedAfter({ topic, value: 'x' }, 0, { delayName: 'a', release: 'b' }),
+    /needs a key/
   )
   await t.rejects(
-    delayed.produceDelayedAfter({ topic, value: 'x' }, '11d', { ...link, idempotencyKey: 'a' }),
+    delayed.produceDelayedAfter({ topic, value: 'x' }, '11d', { ...link, delayName: 'a' }),
     /hold and the/
   )
 })
 
-t.test("a cancel goes to its target's partition, whatever the message's key", async t => {
+t.test("a cancel without a key goes to the partition of its target's name", async t => {
   const topic = 'spread'
   await createTopic(raw, topic, 8)
   await Promise.all(Array.from({ length: 16 }, async (_, n) => {
     const { id } = await delayed.produceDelayedAfter({ topic, value: 'expired' }, '1h', {
-      idempotencyKey: `order-${n}`
+      delayName: `order-${n}`
     })
-    const paid = await delayed.produceDelayedAfter({ topic, key: 'shop', value: 'paid' }, 0, { cancel: `order-${n}` })
+    const paid = await delayed.produceDelayedAfter({ topic, value: 'paid' }, 0, { cancel: `order-${n}` })
     await until(async () => (await delayed.query(paid.id)).state === 'delivered')
     t.match(await delayed.query(id), { state: 'cancelled' })
   }))
@@ -95,7 +102,7 @@ t.test('a replacement is not overtaken when another message has its batch reject
   const topic = 'debounced'
   await createTopic(raw, topic)
   const replace = async (value: string): Promise<unknown> =>
-    await delayed.produceDelayedAfter({ topic, value }, '1m', { idempotencyKey: 'a', replace: true })
+    await delayed.produceDelayedAfter({ topic, value }, '1m', { delayName: 'a', replace: true })
   await replace('oldest')
   const sends = [
     replace('older'),
@@ -118,7 +125,7 @@ t.test('a compacted topic refuses signals, and cannot take one for a tombstone',
 t.test('a message with a signal is stored in a deduplicating topic, and remembered', async t => {
   const topic = 'deduplicated'
   await createTopic(raw, topic, 1, { 'ringmq.delay': 'true', 'ringmq.dedup': 'id' })
-  const { id } = await delayed.produceDelayedAfter({ topic, value: 'expired' }, '1h', { idempotencyKey: 'a' })
+  const { id } = await delayed.produceDelayedAfter({ topic, value: 'expired' }, '1h', { delayName: 'a' })
   const [producer, timestamp] = [client.producer(), broker.clock.now]
   await producer.send({ topic, timestamp, value: 'paid', headers: { 'ringmq-id': '1', 'ringmq-delay-cancel': 'a' } })
   await producer.send({ topic, timestamp, value: 'paid again', headers: { 'ringmq-id': '1' } })
@@ -148,7 +155,7 @@ t.test('metrics count replacements, expiries and signals without a target', asyn
   }
   const before = await counts()
   for (const value of ['old', 'new']) {
-    await delayed.produceDelayedAfter({ topic, value }, 0, { idempotencyKey: 'a', replace: true, hold: '1m' })
+    await delayed.produceDelayedAfter({ topic, value }, 0, { delayName: 'a', replace: true, hold: '1m' })
   }
   await delayed.produceDelayedAfter({ topic, value: 'lost' }, '1s', { release: 'misspelt' })
   await broker.clock.advance('1m')

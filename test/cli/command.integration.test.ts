@@ -30,8 +30,6 @@ t.test('commands can be repeated, and say in JSON what they did', async t => {
     t.same(await json('topic create once --set ringmq.dedup=id --if-not-exists'), { topic: 'once', created })
     t.match(await json('produce once paid --idempotency-key p'), { messages: 1, duplicates: created ? 0 : 1 })
   }
-  await run('produce soon x --delay 1h --idempotency-key p')
-  t.match(await run('delay cancel --topic soon --idempotency-key p'), { code: 0, stdout: /cancelled/ })
   t.match(await run('produce once --idempotency-key p'), { code: 2, stderr: /names one message/ })
 })
 

@@ -89,13 +89,13 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
     await run('group reset-offsets --group audit --topic events --to-latest --execute')
   }],
   [/^delay send /, async () => {
-    await run('delay cancel --topic orders --idempotency-key order-17')
+    await run('delay cancel --topic orders --delay-name order-17')
   }],
   [/^delay release /, async () => {
-    await run('delay send --topic orders --message hello --idempotency-key ship-17 --hold 1h --replace')
+    await run('delay send --topic orders --message hello --delay-name ship-17 --hold 1h --replace')
   }],
   [/^delay (query|cancel|reschedule|why) /, async () => {
-    await run('delay send --topic orders --message hello --delay 1h --idempotency-key order-17')
+    await run('delay send --topic orders --message hello --delay 1h --delay-name order-17')
   }],
   [
     /^half (commit|rollback) /,

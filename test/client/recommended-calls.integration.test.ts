@@ -19,22 +19,22 @@ async function valuesIn (topic: string, partition = 0): Promise<string[]> {
   return messages.map(({ value }) => String(value))
 }
 
-t.test('a delayed message has an idempotency key, and can wait until a date', async t => {
+t.test('a delayed message has a name, and can wait until a date', async t => {
   await client.admin().ensureTopic({ name: 'keyed', partitions: 8 })
-  const name = { topic: 'keyed', idempotencyKey: 'order-17' }
-  const { id } = await producer.send({ ...name, key: 'anna', value: 'first', delay: '1h' })
-  t.match(await delayed.query(name), { id, state: 'waiting', ownId: 'order-17' })
+  const name = { topic: 'keyed', delayName: 'order-17' }
+  const { id } = await producer.send({ ...name, value: 'first', delay: '1h' })
+  t.match(await delayed.queryNamed(name), { id, state: 'waiting', ownId: 'order-17' })
   await t.rejects(producer.send({ ...name, value: 'again', delay: '1h' }), { code: 'DUPLICATE_RESOURCE' })
   const due = new Date(Date.now() + 7_200_000)
   await producer.sendBatch([{ ...name, value: 'second', delay: due, replace: true }])
-  t.match(await delayed.query(name), { due, value: Buffer.from('second') })
-  t.match(await delayed.cancel(name), { state: 'cancelled' })
+  t.match(await delayed.queryNamed(name), { due, value: Buffer.from('second') })
+  t.match(await delayed.cancelNamed(name), { state: 'cancelled' })
 })
 
 t.test('messages hold, release and cancel each other', async t => {
   const topic = 'chain'
-  await producer.send({ topic, value: 'shipped', delay: '1m', hold: '1d', idempotencyKey: 'ship' })
-  await producer.send({ topic, value: 'expired', delay: '30m', idempotencyKey: 'expire' })
+  await producer.send({ topic, value: 'shipped', delay: '1m', hold: '1d', delayName: 'ship' })
+  await producer.send({ topic, value: 'expired', delay: '30m', delayName: 'expire' })
   await producer.send({ topic, value: 'paid', delay: 0, cancel: 'expire' })
   await producer.send({ topic, value: 'packed', delay: '1m', release: 'ship' })
   await broker.clock.advance('10m')
@@ -47,7 +47,7 @@ t.test('an invalid field is rejected by its name', async t => {
   await t.rejects(producer.send({ ...message, delay: new Date(NaN) }), { message: /^delay: / })
   await t.rejects(producer.send({ ...message, idempotencyKey: '' }), { message: /^idempotencyKey: / })
   await t.rejects(producer.send({ ...message, delay: 1, idempotencyKey: '' }), { message: /^idempotencyKey: / })
-  await t.rejects(producer.send({ ...message, delay: 1, replace: true }), { message: /needs an idempotencyKey/ })
+  await t.rejects(producer.send({ ...message, delay: 1, replace: true }), { message: /needs a delayName/ })
   await t.rejects(delayed.send(message), { message: /^delay: / })
   t.throws(() => new RingMQ({ brokers: broker.address, timeout: 0 }), { message: /^timeout: / })
 })

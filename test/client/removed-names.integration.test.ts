@@ -34,16 +34,23 @@ const calls: Array<[replacement: string, call: () => unknown]> = [
   ['idempotencyKey', () => task.putBatch([{ value: 'x', uniqueId: 'a' }])],
   ['idempotencyKey', () => task.putFlow('x', { uniqueId: 'a' })],
   ['idempotencyKey', () => task.cancel({ uniqueId: 'a' })],
-  ['idempotencyKey', () => delayed.produceDelayedAfter(message, '1h', { ownId: 'a' })],
-  ['idempotencyKey', () => delayed.produceDelayedAfter({ ...message, ownId: 'a' }, '1h')],
-  ['idempotencyKey', () => delayed.cancel({ topic, ownId: 'a' })],
-  ['idempotencyKey', () => producer.send({ ...message, delay: '1h', ownId: 'a' })]
+  ['delayName', () => delayed.produceDelayedAfter(message, '1h', { ownId: 'a' })],
+  ['delayName', () => delayed.produceDelayedAfter({ ...message, ownId: 'a' }, '1h')],
+  ['delayName', () => delayed.cancel({ topic, ownId: 'a' })],
+  ['delayName', () => delayed.produceDelayedAfter(message, '1h', { idempotencyKey: 'a' })],
+  ['delayName', () => delayed.query({ topic, idempotencyKey: 'a' })],
+  ['delayName', () => delayed.cancelNamed({ topic, idempotencyKey: 'a' })],
+  ['delayName', () => producer.send({ ...message, delay: '1h', idempotencyKey: 'a', replace: true })],
+  ['key', () => producer.send({ ...message, delay: '1h', partitionBy: 'a' })],
+  ['delayName', () => producer.send({ ...message, delay: '1h', ownId: 'a' })]
 ]
 
 const commands: Array<[replacement: string, line: string]> = [
   ['--delay', 'produce orders x --after 1h'],
   ['--delay', 'jobs put orders x --after=1h'],
-  ['--idempotency-key', 'delay send orders x --delay 1h --own-id a'],
+  ['--delay-name', 'delay send orders x --delay 1h --own-id a'],
+  ['--delay-name', 'delay cancel --topic orders --idempotency-key a'],
+  ['--key', 'delay send orders x --delay 1h --partition-by a'],
   ['--idempotency-key', 'jobs put orders x --own-id a'],
   ['--client-threads', 'bench produce --duration 1s --threads 1']
 ]
@@ -55,6 +62,7 @@ const requests: Array<[replacement: string, line: string, body?: string | object
   ['idempotency-keys', 'POST /tubes/orders/own-ids/a/cancel'],
   ['delayName', 'POST /topics/orders/messages?delay=1h&ownId=a', 'x'],
   ['delayName', 'POST /topics/orders/messages/batch', { messages: [{ value: 'x', delay: '1h', ownId: 'a' }] }],
+  ['key', 'POST /topics/orders/messages?delay=1h&partitionBy=a', 'x'],
   ['name:', 'DELETE /topics/orders/delayed/own:a']
 ]
 

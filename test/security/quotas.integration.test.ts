@@ -183,7 +183,7 @@ t.test('a new connection does not escape a deep debt, and a removed quota releas
 t.test('backups, and looking at waiting messages, jobs and schedules, count as consuming', async t => {
   const sdk = new RingMQ({ brokers: `127.0.0.1:${listener('root').port}` })
   t.teardown(async () => await sdk.close())
-  await sdk.delayedProducer().produceDelayedAfter({ topic: 'waiting', value }, '1h', { idempotencyKey: 'later' })
+  await sdk.delayedProducer().produceDelayedAfter({ topic: 'waiting', value }, '1h', { delayName: 'later' })
   await sdk.jobs().put('looked-at', value)
   await sdk.jobs().setSchedule('rare', { topic: 'looked-at', body: value }, { every: '3650d' })
   await limit(t, { user: 'app', 'client-id': null }, { consumer_byte_rate: 1 })

@@ -3,12 +3,16 @@
 /** Where a name has several replacements, the first that the call knows applies. */
 const replacements = new Map([
   ['uniqueId', ['idempotencyKey']],
-  ['ownId', ['idempotencyKey', 'delayName']],
+  ['ownId', ['delayName', 'idempotencyKey']],
+  ['idempotencyKey', ['delayName']],
+  ['partitionBy', ['key']],
   ['timeoutMs', ['timeout']],
   ['maxRetries', ['retries']],
   ['retryDelay', ['backOff']],
   ['--after', ['--delay']],
-  ['--own-id', ['--idempotency-key']],
+  ['--own-id', ['--delay-name', '--idempotency-key']],
+  ['--idempotency-key', ['--delay-name']],
+  ['--partition-by', ['--key']],
   ['--threads', ['--client-threads']]
 ])
 

@@ -5,7 +5,7 @@ import { delayLevels } from '../../protocol/domain/delay-levels.ts'
 import { splitContent } from '../../client/delayed/delayed-content.ts'
 import { conditionsProblem, type DelayConditions } from '../../client/delayed/delay-conditions.ts'
 import { partitionTotals, type PartitionTotals } from '../../client/delayed/delayed-list.ts'
-import type { DelayedMessage, MessageName, NamedDelay } from '../../client/delayed/delayed-message.ts'
+import type { DelayedMessage, NamedDelay } from '../../client/delayed/delayed-message.ts'
 import { type DelayLevel, DelayedProducer } from '../../client/delayed/delayed-producer.ts'
 import { LazyParts } from '../../client/producer/lazy-parts.ts'
 import { parseMessageId } from '../../client/delayed/message-id.ts'
@@ -24,7 +24,6 @@ import { commandLine, shellWord } from '../command-line.ts'
 
 export interface DelayFlags extends ClientFlags {
   readonly delayName?: readonly string[]
-  readonly idempotencyKey?: readonly string[]
   readonly header?: readonly string[]
   readonly delay?: string
   readonly at?: string
@@ -34,7 +33,6 @@ export interface DelayFlags extends ClientFlags {
   readonly cancel?: string
   readonly release?: string
   readonly priority?: string
-  readonly partitionBy?: string
   readonly from?: string
   readonly until?: string
 }
@@ -55,11 +53,10 @@ async function open ({ cluster }: Session): Promise<Opened> {
 
 export async function sendDelayed (session: Session, flags: DelayFlags): Promise<void> {
   const topic = requireTopic(session.config)
-  const { at, level, idempotencyKey: keys = [], delayName: names = [], message: value, key, json } = flags
+  const { at, level, delayName: names = [], message: value, key, json } = flags
   const needsNoTime = (flags.hold ?? flags.cancel ?? flags.release) !== undefined && (at ?? level) === undefined
   const after = flags.delay ?? (needsNoTime ? '0s' : undefined)
   if (value === undefined) throw usageError('no text given; write it after the topic')
-  if (keys.length > 1) throw usageError('a message can have only one idempotency key; use --idempotency-key once')
   if (names.length > 1) throw usageError('a message can have only one name; use --delay-name once')
   if ([after, at, level].filter(given => given !== undefined).length !== 1) {
     throw usageError('specify the delivery time with either --delay DURATION or --at TIME')
@@ -95,26 +92,21 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
 }
 
 function conditionsOf (flags: DelayFlags): DelayConditions {
-  const { idempotencyKey: [idempotencyKey] = [], replace, hold, cancel, release, priority, partitionBy } = flags
+  const { replace, hold, cancel, release, priority } = flags
   if (priority !== undefined && !(/^\d+$/.test(priority) && Number(priority) <= messagePriorityMax)) {
     reject('--priority', priority, `a whole number from 0 to ${messagePriorityMax}`)
   }
   const conditions = {
     delayName: flags.delayName?.[0],
-    idempotencyKey,
     replace,
     hold: hold === undefined ? undefined : parseDelay(hold, '--hold'),
     cancel,
     release,
-    priority: priority === undefined ? undefined : Number(priority),
-    partitionBy
+    priority: priority === undefined ? undefined : Number(priority)
   }
   const problem = conditionsProblem(conditions, flags.at !== undefined)
   if (problem === undefined) return conditions
-  throw usageError(
-    problem.message.replace('idempotencyKey', '--idempotency-key').replace('partitionBy', '--partition-by')
-      .replace('delayName', '--delay-name')
-  )
+  throw usageError(problem.message.replace('delayName', '--delay-name'))
 }
 
 /** Parses a delay. It rejects only one too large to be sent, because the broker enforces the topic's maximum. */
@@ -224,12 +216,12 @@ export async function explainDelayed (session: Session, flags: DelayFlags, ids: 
   }
 }
 
-/** Returns the messages that the arguments identify, by id or by idempotency key. */
+/** Returns the messages that the arguments identify, by id or by name. */
 function namesOf (
   session: Session,
-  { idempotencyKey: keys = [], delayName: names = [], partitionBy }: DelayFlags,
+  { delayName: names = [] }: DelayFlags,
   ids: readonly string[]
-): Array<MessageName | NamedDelay> {
+): Array<string | NamedDelay> {
   const wrong = ids.find(id => parseMessageId(id) === undefined)
   if (wrong !== undefined) {
     throw usageError(
@@ -238,14 +230,10 @@ function namesOf (
       } is not a delayed message id like 4f1c22ab-0-17; for a name use: --topic NAME --delay-name ${shellWord(wrong)}`
     )
   }
-  if (ids.length + keys.length + names.length === 0) {
+  if (ids.length + names.length === 0) {
     throw usageError('no message named; use its id, or --topic NAME --delay-name NAME')
   }
-  return [
-    ...ids,
-    ...keys.map(idempotencyKey => ({ topic: requireTopic(session.config), idempotencyKey, partitionBy })),
-    ...names.map(delayName => ({ topic: requireTopic(session.config), delayName }))
-  ]
+  return [...ids, ...names.map(delayName => ({ topic: requireTopic(session.config), delayName }))]
 }
 
 function show (messages: readonly DelayedMessage[], json: boolean | undefined): void {
@@ -276,7 +264,7 @@ async function showChanged (
     throw new CliError(
       `${plural(left.length, 'message')} cannot be ${change}: ${
         left.map(message => messageAsText(message, systemClock.wallMs())).join('; ')
-      }${left.some(({ foundIn }) => foundIn) ? '; give the name with --delay-name to change it in any partition' : ''}`,
+      }`,
       exitCode.rejected
     )
   }

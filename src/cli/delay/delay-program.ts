@@ -12,14 +12,12 @@ export function addDelayCommands (program: Command): void {
   )
   const named = (command: Command): Command =>
     command
-      .option('--topic <name>', 'topic, for --delay-name and --idempotency-key')
+      .option('--topic <name>', 'topic, for --delay-name')
       .option(
         '--delay-name <name>',
         'names a message in any partition, in place of its id; repeat it for more',
         collect
       )
-      .option('--idempotency-key <key>', 'the same, but changes a message only in the partition of this key', collect)
-      .option('--partition-by <text>', 'look only in the partition that this text has chosen')
   const when = (command: Command): Command =>
     command
       .option('--delay <duration>', 'deliver after a delay such as 90s, 30m or P1D')
@@ -33,17 +31,15 @@ export function addDelayCommands (program: Command): void {
     ], commands => commands.sendDelayed)
   )
     .option('--key <text>', 'key of the message')
-    .option('--partition <index>', 'partition, unless an idempotency key chooses it')
+    .option('--partition <index>', 'partition; by default the key or the name chooses it')
     .option('--header <name=value>', 'a header; repeat it for more', collect)
     .option('--delay-name <name>', 'a name by which to find it; a second message with it is rejected', collect)
-    .option('--idempotency-key <key>', 'the same, but it also chooses the partition', collect)
     .addOption(new Option('--level <level>').hideHelp())
     .option('--replace', 'cancel the pending message with the same name, instead of being rejected')
     .option('--hold <duration>', 'hold it until it is released, at most this long; --delay counts from the release')
-    .option('--cancel <key>', 'when it is delivered, cancel the message with this idempotency key')
-    .option('--release <key>', 'when it is delivered, release the held message with this idempotency key')
+    .option('--cancel <name>', 'when it is delivered, cancel the message with this name')
+    .option('--release <name>', 'when it is delivered, release the held message with this name')
     .option('--priority <n>', 'among due messages the smallest goes first (default: 1024)')
-    .option('--partition-by <text>', 'choose the partition by this text; the same for all messages of a chain')
   named(add(
     'query [ids...]',
     'show the state and content of messages, or their outcome',

@@ -10,7 +10,7 @@ const unknown = '-'
 
 /** Describes the state or outcome of a message in one line. */
 export function messageAsText (message: DelayedMessage, nowMs: number): string {
-  const { id, ownId, topic, partition, state, due, deliveredOffset, foundIn, unsearched } = message
+  const { id, ownId, topic, partition, state, due, deliveredOffset, unsearched } = message
   const name = `${id ?? ownId}${id === null || ownId === null ? '' : ` (${ownId})`}`
   switch (state) {
     case 'waiting':
@@ -22,7 +22,7 @@ export function messageAsText (message: DelayedMessage, nowMs: number): string {
     case 'expired':
       return `${name} expired: it was held, and not released in time`
     case 'replaced':
-      return `${name} was replaced by a later message with the same idempotency key`
+      return `${name} was replaced by a later message with the same name`
     case 'delivered':
       return `${name} was delivered${
         deliveredOffset === null ? '' : `: ${topic}, partition ${partition}, offset ${deliveredOffset}`
@@ -32,7 +32,7 @@ export function messageAsText (message: DelayedMessage, nowMs: number): string {
     case 'ended':
       return `${name} was delivered or cancelled, so long ago that the broker has forgotten which`
     case 'unknown':
-      if ((foundIn ?? unsearched) !== undefined) return `${name} was not found: ${missText(message)}`
+      if (unsearched !== undefined) return `${name} was not found: ${missText(message)}`
       return id === null ? `no message of ${topic} with the name ${ownId} waits` : `${name} is not known`
     case 'prepared':
       return `${name} is a half message whose transaction is open`

@@ -24,7 +24,7 @@ export function addMessageCommands (program: Command): void {
     .option('--file <file>', 'write each line of a file as a message, without its \\n')
     .option('--key <text>', 'key of every message: all go to the same partition')
     .option('--header <name=value>', 'a header of every message; repeat it for more', collect)
-    .option('--idempotency-key <key>', 'store the text only once; needs --delay, or a topic with ringmq.dedup=id')
+    .option('--idempotency-key <key>', 'store the text only once; needs a topic with ringmq.dedup=id')
     .option('--timestamp <time>', 'timestamp of every message, such as 2026-12-31T18:00:00Z (default: now)')
     .option('--from-json', 'each line has a key, value, headers and timestamp, as consume --json prints them')
     .option('--delay <duration>', 'deliver the messages after a delay such as 90s or 30m')

@@ -50,7 +50,7 @@ export interface TopicInfo {
   readonly id: string
   readonly internal: boolean
   readonly partitions: readonly PartitionInfo[]
-  /** Set if the idempotency keys of delayed messages are hashed over only this many partitions. */
+  /** Set if the names of delayed messages are hashed over only this many partitions. */
   readonly keyPartitions?: number | undefined
 }
 export interface CreatedTopic {

@@ -7,20 +7,6 @@ export interface NamedDelay {
   readonly delayName: string
 }
 
-/** Identifies a delayed message by the idempotency key that it was sent with. */
-export interface KeyedName {
-  readonly topic: string
-  readonly idempotencyKey: string
-  /**
-   * The `partitionBy` option that the message was sent with. If another library sent it, pass its record key. Without
-   * it, `query` searches all partitions, but other calls change only a message in the idempotency key's own partition.
-   */
-  readonly partitionBy?: string | undefined
-}
-
-/** Identifies a delayed message, either by its id or by its topic and idempotency key. */
-export type MessageName = string | KeyedName
-
 /** The result of sending a delayed message. */
 export interface SentDelayed {
   /** The id with which `client.delayedProducer()` can query or cancel the message. */
@@ -47,9 +33,9 @@ export interface DelayedContent {
 
 /** What the broker reports about a delayed message, or about a half message (one that awaits a commit). */
 export interface DelayedMessage extends DelayedContent {
-  /** The message id, or null if no message has the requested idempotency key. */
+  /** The message id, or null if no message has the requested name. */
   readonly id: string | null
-  /** The `delayName` or idempotency key that the message was sent with, or null if it has none. */
+  /** The `delayName` that the message was sent with, or null if it has none. */
   readonly ownId: string | null
   /** The message's topic. Both `topic` and `partition` are null if the topic was deleted. */
   readonly topic: string | null
@@ -74,16 +60,13 @@ export interface DelayedMessage extends DelayedContent {
   readonly priority?: number
   /** For a message sent with `hold`, the time in milliseconds between its release and its delivery. */
   readonly afterReleaseMs?: number
-  /** The idempotency key of the message that this one cancels when it is delivered. */
+  /** The name of the message that this one cancels when it is delivered. */
   readonly cancels?: string
-  /** The idempotency key of the message that this one releases when it is delivered. */
+  /** The name of the message that this one releases when it is delivered. */
   readonly releases?: string
   /** Set if this message, or a request to cancel, release or replace it, waits for an open transaction to end. */
   readonly awaitsTransaction?: true
-  /**
-   * The partitions that have a message with this name. It is set if there are several, or if a call by `idempotencyKey`
-   * has changed nothing because the message is not in that key's partition. Pass the name as `delayName` to change it.
-   */
+  /** The partitions that have a message with this name, if there are several. */
   readonly foundIn?: readonly number[]
   /** The partitions that a search by name could not ask. The message may wait in one of them. */
   readonly unsearched?: readonly number[]
@@ -92,7 +75,7 @@ export interface DelayedMessage extends DelayedContent {
 /** How a delayed message has ended. */
 export interface DelayedOutcome {
   readonly id: string
-  /** The idempotency key that the message was sent with, or null if it has none. */
+  /** The `delayName` that the message was sent with, or null if it has none. */
   readonly ownId: string | null
   readonly topic: string
   readonly partition: number

@@ -14,16 +14,15 @@ import { delayedReschedule } from '../../protocol/apis/delayed-reschedule.ts'
 import { halfCommit } from '../../protocol/apis/half-commit.ts'
 import { halfRollback } from '../../protocol/apis/half-rollback.ts'
 import type { Admission } from '../admission.ts'
-import type { TopicInfo } from '../cluster/cluster.ts'
 import { requestPartition } from '../cluster/partition-request.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
+import { RingMQError } from '../errors/error.ts'
 import { hasTimeToRetry, retrying } from '../deadlines.ts'
 import { contentOf, type EntryContent } from './delayed-content.ts'
-import { type DelayedMessage, type KeyedName, type NamedDelay, stateNames } from './delayed-message.ts'
+import { type DelayedMessage, type NamedDelay, stateNames } from './delayed-message.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
 import { formatMessageId, messageIdPrefix, type MessagePlace } from './message-id.ts'
-import { NameSearch, type Searched } from './name-search.ts'
-import { partitionOfKey } from './key-routes.ts'
+import { NameSearch } from './name-search.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
 const apis = {
@@ -38,6 +37,9 @@ const apis = {
 } as const
 type Action = keyof typeof apis
 const isQuery = (action: Action): boolean => apis[action] === delayedQuery
+
+/** Identifies a message within its partition. */
+type LocalName = MessagePlace | Pick<NamedDelay, 'delayName'>
 
 interface Target {
   readonly offset: number
@@ -57,8 +59,6 @@ export class DelayedMessages {
   /** Counts the changes that were tried again. Each may find nothing only because its first attempt has succeeded. */
   retriedChanges = 0
   readonly #briefSearch: NameSearch
-  /** The lookups of topics in flight, which all misses share. */
-  readonly #lookups = new Map<string, Promise<TopicInfo[]>>()
   readonly #router: TopicRouter
   readonly #admission: Admission
   readonly #accumulators: Readonly<Record<Action, Accumulators<Target[], readonly PendingEntry[]>>> = {
@@ -79,37 +79,54 @@ export class DelayedMessages {
   }
 
   /** Queries or changes one message. @param dueMs  the new due time, for `reschedule` */
-  async request (action: Action, name: MessagePlace | KeyedName | NamedDelay, dueMs = -1): Promise<DelayedMessage> {
+  async request (action: Action, name: MessagePlace | NamedDelay, dueMs = -1): Promise<DelayedMessage> {
     this.#admission.enter(0)
     try {
       const topic = this.#knownTopic(name) ?? await this.#findTopic(action, name)
       if ('delayName' in name) return await this.anywhere(topic!, action, name.delayName, dueMs)
       if (topic === undefined) return unknown(name, undefined)
-      if (!('idempotencyKey' in name)) return await this.requestIn(topic, name.partition, action, name, dueMs)
-      const searches = name.partitionBy === undefined
-      const message = searches && isQuery(action)
-        ? await this.#inHashed(topic, action, name, dueMs)
-        : await this.byKey(topic, action, name, dueMs)
-      if (message.state !== 'unknown' || !searches || message.topic === null) return message
-      const searched = await this.#briefSearch.find(topic, name.idempotencyKey)
-      return await this.#inFound(searched, isQuery(action) ? action : undefined, name, dueMs, message)
+      return await this.requestIn(topic, name.partition, action, name, dueMs)
     } finally {
       this.#admission.leave(0)
     }
   }
 
   /** Queries or changes the messages with this name in all partitions. The caller must have been admitted. */
-  async anywhere (topic: KnownTopic, action: Action, ownId: string, dueMs = -1): Promise<DelayedMessage> {
-    const name = { topic: topic.name, idempotencyKey: ownId }
-    const searched = isQuery(action) ? this.#briefSearch.find(topic, ownId) : this.search.findOrFail(topic, ownId)
-    return await this.#inFound(await searched, action, name, dueMs, unknown(name, topic))
+  async anywhere (known: KnownTopic, action: Action, delayName: string, dueMs = -1): Promise<DelayedMessage> {
+    const name = { delayName }
+    const { topic, found, unsearched } = isQuery(action)
+      ? await this.#briefSearch.find(known, delayName)
+      : await this.search.findOrFail(known, delayName)
+    const partitions = isQuery(action) ? found.slice(0, 1) : found
+    const messages = await Promise.all(partitions.map(index => this.requestIn(topic, index, action, name, dueMs)))
+    return {
+      ...messages.find(({ state }) => state !== 'unknown') ?? unknown(name, topic),
+      ...found.length > 1 && { foundIn: found },
+      ...unsearched.length > 0 && found.length === 0 && { unsearched }
+    }
   }
 
-  /** Queries or changes a message in the partition that its key selects. The caller must have been admitted. */
-  async byKey (topic: KnownTopic, action: Action, name: KeyedName, dueMs = -1): Promise<DelayedMessage> {
-    const message = await this.#inHashed(topic, action, name, dueMs)
-    if (message.state !== 'unknown' || !await this.#hasMovedKeys(topic)) return message
-    return await this.#inHashed((await this.#findTopic(action, name))!, action, name, dueMs)
+  /**
+   * Refuses a delayed cancel or release that would miss the message that waits for it. It reaches its own partition,
+   * and is forwarded only to a message with the same key.
+   */
+  async requireInReach (
+    known: KnownTopic,
+    partition: number,
+    key: Uint8Array | null,
+    delayName: string
+  ): Promise<void> {
+    const { topic, found } = await this.#briefSearch.find(known, delayName)
+    if (found.length === 0 || found.includes(partition)) return
+    const target = await this.requestIn(topic, found[0]!, 'read', { delayName })
+    // Without the right to read the key, added partitions are the likely cause.
+    const hasSameKey = key !== null && (target.key === undefined ? topic.keyPartitions : target.key?.equals(key))
+    if (target.due === null || hasSameKey) return
+    throw new RingMQError(
+      'INVALID_ARGUMENT',
+      `this message would miss ${delayName}, which waits in partition ${found[0]} of ${topic.name}; ` +
+        'give both the same key, or send this one to that partition'
+    )
   }
 
   /**
@@ -125,61 +142,17 @@ export class DelayedMessages {
     return releases ? state === 'waiting' || state === 'delivered' : state !== 'delivered' && state !== 'expired'
   }
 
-  /** @param action  undefined to report only where the message is */
-  async #inFound (
-    { topic, found, unsearched }: Searched,
-    action: Action | undefined,
-    name: KeyedName,
-    dueMs: number,
-    missed: DelayedMessage
-  ): Promise<DelayedMessage> {
-    const partitions = action === undefined ? [] : isQuery(action) ? found.slice(0, 1) : found
-    const messages = await Promise.all(partitions.map(index => this.requestIn(topic, index, action!, name, dueMs)))
-    return {
-      ...messages.find(({ state }) => state !== 'unknown') ?? missed,
-      ...found.length > (action === undefined ? 0 : 1) && { foundIn: found },
-      ...unsearched.length > 0 && found.length === 0 && { unsearched }
-    }
-  }
-
-  /** Whether keys select other partitions now than they do by this cached metadata. */
-  async #hasMovedKeys (cached: KnownTopic): Promise<boolean> {
-    const { cluster } = this.#router
-    const { name } = cached
-    if (!this.#lookups.has(name)) {
-      const lookup = retrying(cluster.timeoutMs, async inTime => await inTime(cluster.existingTopics([name])))
-      this.#lookups.set(name, lookup.finally(() => this.#lookups.delete(name)))
-    }
-    const [topic] = await this.#lookups.get(name)!
-    if (topic === undefined) return false
-    return topic.keyPartitions !== cached.keyPartitions || topic.partitions.length !== cached.partitions.length
-  }
-
-  /** Kafka's clients and older SDKs ignore a pinned number of partitions, so a key may be in one of two. */
-  async #inHashed (topic: KnownTopic, action: Action, name: KeyedName, dueMs: number): Promise<DelayedMessage> {
-    const text = name.partitionBy ?? name.idempotencyKey
-    const message = await this.requestIn(topic, partitionOfKey(topic, text), action, name, dueMs)
-    if (message.state !== 'unknown' || topic.keyPartitions === undefined) return message
-    return await this.requestIn(
-      topic,
-      partitionOfKey({ ...topic, keyPartitions: undefined }, text),
-      action,
-      name,
-      dueMs
-    )
-  }
-
   /** Queries or changes a message in one partition. The caller must have been admitted. */
   async requestIn (
     topic: KnownTopic,
     partition: number,
     action: Action,
-    name: MessagePlace | KeyedName,
+    name: LocalName,
     dueMs = -1
   ): Promise<DelayedMessage> {
     if (partition >= topic.partitions.length) return unknown(name, topic)
-    const target = 'idempotencyKey' in name
-      ? { offset: -1, ownId: name.idempotencyKey, dueMs }
+    const target = 'delayName' in name
+      ? { offset: -1, ownId: name.delayName, dueMs }
       : { offset: name.offset, ownId: null, dueMs }
     const deadlineMs = systemClock.monotonicMs() + this.#router.cluster.timeoutMs
     const { batch, response } = this.#filling(action, topic, partition)
@@ -215,7 +188,7 @@ export class DelayedMessages {
     }, error => error instanceof BrokerError && error.canRetry)
   }
 
-  #knownTopic (name: MessagePlace | KeyedName | NamedDelay): KnownTopic | undefined {
+  #knownTopic (name: MessagePlace | NamedDelay): KnownTopic | undefined {
     return 'topic' in name ? this.#router.get(name.topic) : this.#router.getByPrefix(name.topicPrefix)
   }
 
@@ -223,7 +196,7 @@ export class DelayedMessages {
    * Looks up the message's topic. It returns undefined if no topic matches the prefix of a message id.
    * @throws BrokerError  if the topic is given by name and does not exist
    */
-  async #findTopic (action: Action, name: MessagePlace | KeyedName | NamedDelay): Promise<KnownTopic | undefined> {
+  async #findTopic (action: Action, name: MessagePlace | NamedDelay): Promise<KnownTopic | undefined> {
     return 'topic' in name
       ? await this.#router.findFor(isQuery(action) ? 'Read' : 'Write', name.topic, false)
       : await this.#router.findByPrefix(name.topicPrefix)
@@ -263,12 +236,12 @@ function checkEntry ({ errorCode }: PendingEntry): void {
   check(errorCode, causes[errorCode] ?? null)
 }
 
-function unknown (name: MessagePlace | KeyedName, topic: KnownTopic | undefined): DelayedMessage {
+function unknown (name: LocalName, topic: KnownTopic | undefined): DelayedMessage {
   return {
-    id: 'idempotencyKey' in name ? null : formatMessageId(name),
-    ownId: 'idempotencyKey' in name ? name.idempotencyKey : null,
+    id: 'delayName' in name ? null : formatMessageId(name),
+    ownId: 'delayName' in name ? name.delayName : null,
     topic: topic?.name ?? null,
-    partition: topic === undefined || 'idempotencyKey' in name ? null : name.partition,
+    partition: topic === undefined || 'delayName' in name ? null : name.partition,
     state: 'unknown',
     due: null,
     bytes: 0,

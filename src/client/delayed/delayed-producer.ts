@@ -19,23 +19,8 @@ import {
   topicProblem,
   unlessAborted
 } from '../arguments.ts'
-import {
-  checkedDelay,
-  conditionNames,
-  type Delay,
-  type DelayConditions,
-  keyProblem,
-  optionalKeyProblem
-} from './delay-conditions.ts'
-import type {
-  DelayedMessage,
-  DelayedStats,
-  KeyedName,
-  MessageName,
-  NamedDelay,
-  OutcomeListener,
-  SentDelayed
-} from './delayed-message.ts'
+import { checkedDelay, conditionNames, type Delay, type DelayConditions, keyProblem } from './delay-conditions.ts'
+import type { DelayedMessage, DelayedStats, NamedDelay, OutcomeListener, SentDelayed } from './delayed-message.ts'
 import type { DelayedReports } from './delayed-list.ts'
 import type { DelayedMessages } from './delayed-messages.ts'
 import type { DelayedWriter } from './delayed-writer.ts'
@@ -212,12 +197,10 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * Returns the current state of a message. While the message is pending, a client that may read the topic also gets
    * its key, value and headers.
    *
-   * @param message  the message's id, or its topic and its `idempotencyKey`
-   *
-   * @example const { state, due, value } = await delayed.query({ topic: 'orders', idempotencyKey: 'order-17' })
+   * @example const { state, due, value } = await delayed.query(id)
    */
-  query (message: MessageName, options?: QueryOptions): Promise<DelayedMessage> {
-    return this.queryNamed(message, options)
+  query (id: string, options?: QueryOptions): Promise<DelayedMessage> {
+    return this.queryNamed(id, options)
   }
 
   /**
@@ -226,8 +209,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example const { state } = await delayed.cancel(id)
    */
-  cancel (message: MessageName, options?: CallOptions): Promise<DelayedMessage> {
-    return this.cancelNamed(message, options)
+  cancel (id: string, options?: CallOptions): Promise<DelayedMessage> {
+    return this.cancelNamed(id, options)
   }
 
   /**
@@ -236,27 +219,25 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example await delayed.reschedule(id, Date.now() + 60_000)
    */
-  reschedule (message: MessageName, at: PointInTime, options?: CallOptions): Promise<DelayedMessage> {
-    return this.rescheduleNamed(message, at, options)
+  reschedule (id: string, at: PointInTime, options?: CallOptions): Promise<DelayedMessage> {
+    return this.rescheduleNamed(id, at, options)
   }
 
   /**
    * Releases a message that was sent with `hold`, so that its delay starts now. The returned state is `waiting` on
    * success, even if the message was released before, and otherwise says how it had already ended.
    *
-   * @example const { state, due } = await delayed.release({ topic: 'orders', idempotencyKey: 'order-17' })
+   * @example const { state, due } = await delayed.release(id)
    */
-  release (message: MessageName, options?: CallOptions): Promise<DelayedMessage> {
-    return this.releaseNamed(message, options)
+  release (id: string, options?: CallOptions): Promise<DelayedMessage> {
+    return this.releaseNamed(id, options)
   }
-
-  // A wider parameter or an overload of the methods above would break programs that stub them.
 
   /**
    * Like `query`, but also takes a topic and a `delayName`.
    * @example const { state, due, value } = await delayed.queryNamed({ topic: 'orders', delayName: 'expiry-17' })
    */
-  queryNamed (message: NamedDelay | MessageName, options?: QueryOptions): Promise<DelayedMessage> {
+  queryNamed (message: NamedDelay | string, options?: QueryOptions): Promise<DelayedMessage> {
     const { content = true } = options ?? {}
     if (typeof content !== 'boolean') return Promise.reject(invalidArgument('content', content, 'true or false'))
     return this.#request(content ? 'read' : 'query', message, undefined, options, queryOptionNames)
@@ -266,7 +247,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * Like `cancel`, but also takes a topic and a `delayName`.
    * @example const { state } = await delayed.cancelNamed({ topic: 'orders', delayName: 'expiry-17' })
    */
-  cancelNamed (message: NamedDelay | MessageName, options?: CallOptions): Promise<DelayedMessage> {
+  cancelNamed (message: NamedDelay | string, options?: CallOptions): Promise<DelayedMessage> {
     return this.#request('cancel', message, undefined, options)
   }
 
@@ -274,7 +255,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * Like `reschedule`, but also takes a topic and a `delayName`.
    * @example await delayed.rescheduleNamed({ topic: 'orders', delayName: 'expiry-17' }, Date.now() + 60_000)
    */
-  rescheduleNamed (message: NamedDelay | MessageName, at: PointInTime, options?: CallOptions): Promise<DelayedMessage> {
+  rescheduleNamed (message: NamedDelay | string, at: PointInTime, options?: CallOptions): Promise<DelayedMessage> {
     const atMs = momentMs(at)
     if (atMs === undefined) return Promise.reject(invalidArgument('at', at, allowedMoment))
     return this.#request('reschedule', message, atMs, options)
@@ -284,7 +265,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * Like `release`, but also takes a topic and a `delayName`.
    * @example await delayed.releaseNamed({ topic: 'orders', delayName: 'expiry-17' })
    */
-  releaseNamed (message: NamedDelay | MessageName, options?: CallOptions): Promise<DelayedMessage> {
+  releaseNamed (message: NamedDelay | string, options?: CallOptions): Promise<DelayedMessage> {
     return this.#request('release', message, undefined, options)
   }
 
@@ -478,15 +459,14 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
 
   #request (
     action: 'query' | 'read' | 'cancel' | 'reschedule' | 'release',
-    name: MessageName | NamedDelay,
+    name: NamedDelay | string,
     dueMs: number | undefined,
     options: CallOptions | undefined,
     optionNames: readonly string[] = callOptionNames
   ): Promise<DelayedMessage> {
-    const place = typeof name === 'string' ? parseMessageId(name) : copyName(name)
+    const place = typeof name === 'string' ? parseMessageId(name) : { topic: name?.topic, delayName: name?.delayName }
     if (place === undefined) return Promise.reject(invalidArgument('id', name, allowedId))
-    const problem = (typeof name === 'string' ? undefined : keyedNameProblem(name)) ??
-      optionsProblem(options, optionNames)
+    const problem = ('topic' in place ? delayNameProblem(place) : undefined) ?? optionsProblem(options, optionNames)
     if (problem !== undefined) return Promise.reject(problem)
     const { loaded } = this.#parts
     if (loaded !== undefined && options?.signal === undefined) return loaded.messages.request(action, place, dueMs)
@@ -497,8 +477,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 }
 
-const allowedId =
-  'the id of a delayed message, such as 4f1c22ab-0-17; an idempotency key needs its topic: { topic, idempotencyKey }'
+const byName = 'pass { topic, delayName } to queryNamed, cancelNamed, rescheduleNamed or releaseNamed'
+const allowedId = `the id of a delayed message, such as 4f1c22ab-0-17; for a name, ${byName}`
 const callOptionNames = ['signal'] as const satisfies ReadonlyArray<keyof CallOptions>
 const queryOptionNames = ['content', 'signal'] as const satisfies ReadonlyArray<keyof QueryOptions>
 const delayOptionNames = [...conditionNames, 'signal']
@@ -511,20 +491,10 @@ function nameProblem (name: unknown): RingMQError | undefined {
   return isGood ? undefined : invalidArgument('name', name, 'a text of 1 to 200 bytes')
 }
 
-const isNamed = (name: KeyedName | NamedDelay): name is NamedDelay => (name as NamedDelay)?.delayName !== undefined
-
-function copyName (name: KeyedName | NamedDelay): KeyedName | NamedDelay {
-  if (isNamed(name)) return { topic: name.topic, delayName: name.delayName }
-  return name && { topic: name.topic, idempotencyKey: name.idempotencyKey, partitionBy: name.partitionBy }
-}
-
-function keyedNameProblem (name: KeyedName | NamedDelay): RingMQError | undefined {
-  const problem = topicProblem(name?.topic)
-  if (problem !== undefined || isNamed(name)) return problem ?? keyProblem('delayName', (name as NamedDelay).delayName)
-  if (name.idempotencyKey === undefined) {
-    return new RingMQError('INVALID_ARGUMENT', "pass the message's id, or { topic, idempotencyKey }")
-  }
-  return keyProblem('idempotencyKey', name.idempotencyKey) ?? optionalKeyProblem('partitionBy', name.partitionBy)
+function delayNameProblem ({ topic, delayName }: NamedDelay): RingMQError | undefined {
+  return delayName === undefined
+    ? new RingMQError('INVALID_ARGUMENT', `a delayed message is found only by its id or its delayName: ${byName}`)
+    : topicProblem(topic) ?? keyProblem('delayName', delayName)
 }
 
 const noSchedule = ({ topic, name }: ScheduleName): RingMQError =>

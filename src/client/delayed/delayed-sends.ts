@@ -23,7 +23,6 @@ import { copyMessage } from '../producer/copy-message.ts'
 import { delivery, type RawSend, type SentMessage } from '../producer/message-to-send.ts'
 import type { AnyPartitioner } from '../producer/producer-options.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
-import { warnOnce } from '../warnings.ts'
 
 /** The most conditions that are repeated at once. Each takes far more memory than one that waits for its turn. */
 const repeatedMax = 1000
@@ -120,10 +119,7 @@ export class DelayedSends {
       const text = `the message is stored, but the delayed message ${condition.target} may still wait: ${
         (cause as Error).message
       }`
-      if (condition.isAnywhere) throw new RingMQError('OUTCOME_UNKNOWN', text, { cause })
-      // Earlier versions have sent such a message without an error.
-      warnOnce(text, 'a condition has failed')
-      return undefined
+      throw new RingMQError('OUTCOME_UNKNOWN', text, { cause })
     } finally {
       this.#turns.release()
     }
@@ -131,35 +127,26 @@ export class DelayedSends {
 
   /** @param mayHaveOvertaken  whether the target may have reached the leader after the condition */
   async #repeat (
-    { topic: topicName, target: ownId, action, isAnywhere, partitionBy, key, match }: ImmediateCondition,
+    { topic: topicName, target: delayName, action, key, match }: ImmediateCondition,
     sent: SentMessage,
     mayHaveOvertaken: boolean
   ): Promise<boolean | undefined> {
     const { messages } = this.#writer
     const topic = this.#router.get(topicName) ?? await this.#router.findFor('Write', topicName, false)
     const verb = action === ConditionAction.release ? 'release' : 'cancel'
-    const name = { topic: topicName, idempotencyKey: ownId, partitionBy }
     const isDone = ({ state }: DelayedMessage): boolean => state === (verb === 'cancel' ? 'cancelled' : 'waiting')
     const tryIn = async (partition: number | undefined): Promise<boolean> =>
-      partition !== undefined && isDone(await messages.requestIn(topic, partition, verb, name))
-    const ofKey = (count: number): number | undefined => key == null ? undefined : keyPartition(Buffer.from(key), count)
+      partition !== undefined && isDone(await messages.requestIn(topic, partition, verb, { delayName }))
+    const ofKey = key == null ? undefined : keyPartition(Buffer.from(key), topic.partitions.length)
 
     const reported = match !== undefined && await messages.isMatch(topic, sent.partition, match, verb === 'release')
     const isSettled = match !== undefined && match !== Match.unknown && !mayHaveOvertaken
-    const likely = isSettled ? undefined : topicName === sent.topic ? sent.partition : ofKey(topic.partitions.length)
+    const likely = isSettled ? undefined : topicName === sent.topic ? sent.partition : ofKey
     const { retriedChanges } = messages
     let isCertain = reported !== undefined
-    let isFound: boolean
-    if (isAnywhere) {
-      // The search reports any error that lasts.
-      isFound = await tryIn(likely).catch(() => (isCertain = false)) || reported ||
-        isDone(await messages.anywhere(topic, verb, ownId))
-    } else if (partitionBy !== undefined) {
-      isFound = (isSettled && reported) || isDone(await messages.byKey(topic, verb, name))
-    } else {
-      isFound = await tryIn(likely) || reported || isDone(await messages.byKey(topic, verb, name)) ||
-        (topic.keyPartitions !== undefined && await tryIn(ofKey(topic.keyPartitions)))
-    }
+    // The search reports any error that lasts.
+    const isFound = await tryIn(likely).catch(() => (isCertain = false)) || reported ||
+      isDone(await messages.anywhere(topic, verb, delayName))
     return isFound || (isCertain && messages.retriedChanges === retriedChanges ? false : undefined)
   }
 }

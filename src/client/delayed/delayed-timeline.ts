@@ -49,7 +49,7 @@ export async function timelineOf (cluster: Cluster, message: DelayedMessage, now
     } else lines.push(...await deliveryOf(cluster, topic, partition, deliveredOffset))
   } else if (state === 'expired') {
     lines.push('a release acts only in its own partition; the metric signals_unmatched_total counts those that missed')
-  } else if (state === 'replaced') lines.push('query by its idempotency key to find the message that is pending now')
+  } else if (state === 'replaced') lines.push('query by its name to find the message that is pending now')
   else if (state === 'unknown') {
     if (offset < end || await isReached(cluster, topic.name, { partition, offset: offset + 1 })) {
       lines.push(...await otherMessageAt(cluster, topic, partition, offset, start))
@@ -59,10 +59,7 @@ export async function timelineOf (cluster: Cluster, message: DelayedMessage, now
 }
 
 /** Says why a name has found no message. */
-export function missText ({ foundIn, unsearched }: DelayedMessage): string {
-  if (foundIn !== undefined) {
-    return `it waits in partition ${foundIn.join(', ')}, which its idempotency key does not select`
-  }
+export function missText ({ unsearched }: DelayedMessage): string {
   return unsearched === undefined
     ? 'a name finds a message only while it waits; query by message id instead'
     : `it may wait in one of the partitions that have not replied: ${unsearched.slice(0, 20).join(', ')}`
@@ -77,8 +74,8 @@ function conditionsOf ({ afterReleaseMs, priority, cancels, releases }: DelayedM
   return [
     afterReleaseMs !== undefined && `it is delivered ${delay} it is released`,
     priority !== undefined && `its priority is ${priority}; among due messages the smallest goes first`,
-    cancels !== undefined && `its delivery cancels the message with the idempotency key ${cancels}`,
-    releases !== undefined && `its delivery releases the message with the idempotency key ${releases}`
+    cancels !== undefined && `its delivery cancels the message with the name ${cancels}`,
+    releases !== undefined && `its delivery releases the message with the name ${releases}`
   ].filter(line => line !== false)
 }
 

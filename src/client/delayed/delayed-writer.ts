@@ -4,9 +4,7 @@
  */
 import { bytesOrNull } from '../../base/buffers.ts'
 import { systemClock } from '../../base/clock.ts'
-import { keyPartition } from '../../base/encoding/murmur2.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
-import { keyPartitionsSetting } from '../../protocol/domain/key-partitions.ts'
 import type { delayedProduce } from '../../protocol/apis/delayed-produce.ts'
 import type { halfPrepare } from '../../protocol/apis/half-prepare.ts'
 import { Codec } from '../../protocol/record/compression.ts'
@@ -20,7 +18,7 @@ import { brokerTimeoutMs, hasTimeToRetry, inTimeFor, type Outage } from '../dead
 import { tooLargeFor } from '../errors/message-too-large.ts'
 import { HeaderBlock } from '../producer/header-block.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
-import { addConditions, type Delay, isText, partitionKeyOf } from './delay-conditions.ts'
+import { addConditions, type Delay, partitionKeyOf } from './delay-conditions.ts'
 import type { SentDelayed } from './delayed-message.ts'
 import { DelayedMessages } from './delayed-messages.ts'
 import { KeyRoute, mayWaitElsewhere, partitionOfKey } from './key-routes.ts'
@@ -42,12 +40,11 @@ import { isForgotten, isRejected, ProducerSequence } from '../producer/producer-
 import { type ReadyBatch, SharedRequests } from '../producer/shared-requests.ts'
 import type { PartitionResponse } from '../cluster/partition-request.ts'
 import { copyMessage } from '../producer/copy-message.ts'
-import { warnOnce } from '../warnings.ts'
 
 interface Batch {
   readonly builder: BatchBuilder
   readonly partition: number
-  idempotencyKeyCount: number
+  nameCount: number
   /** The decoded messages, if the batch was refused because their keys select other partitions now. */
   refused?: readonly BuiltRecord[]
   /** The OUTCOME_UNKNOWN error, if the batch has failed after an attempt that may have stored it. */
@@ -76,12 +73,12 @@ interface Stored extends Pick<Sent, 'idPrefix' | 'baseOffset' | 'matches'> {
 /** The maximum size of a batch. Larger batches would not improve throughput. */
 const batchBytesMax = 1_000_000
 /**
- * The maximum number of idempotency keys in a batch. One duplicate key causes the rest of the batch to be resent, and
+ * The maximum number of names in a batch. One duplicate name causes the rest of the batch to be resent, and
  * this bound keeps that cheap.
  */
-const idempotencyKeysMax = 500
+const namesMax = 500
 /** The maximum number of times that a batch is sent. Each resend leaves out one message that the broker rejected. */
-const roundsMax = 2 * idempotencyKeysMax
+const roundsMax = 2 * namesMax
 
 const asId = (id: string): SentDelayed => ({ id })
 const asMessage = (id: string, topic: string, partition: number): SentMessage => ({ topic, partition, offset: -1, id })
@@ -101,6 +98,8 @@ export class DelayedWriter {
   readonly #choice: PartitionChoice
   readonly #mark: MarkBatch | undefined
   readonly #routes = new Map<string, KeyRoute>()
+  /** For each topic, the latest call that searches before its message is placed. Later calls queue behind it. */
+  readonly #searching = new Map<string, Promise<unknown>>()
   #count = 0
 
   constructor (
@@ -154,9 +153,7 @@ export class DelayedWriter {
     let route: KeyRoute | undefined
     let placed: Placed | undefined
     try {
-      // An idempotency key overrides the requested partition, because duplicate checks, lookups, cancels and releases
-      // search only the partition that the key hashes to.
-      const named = partitionKeyOf(delay) === undefined ? namedPartition(message, this.#partitioner) : undefined
+      const named = namedPartition(message, this.#partitioner)
       let topic = this.#router.get(message.topic)
       // Refresh the metadata if it lacks the requested partition, which may have been added since it was cached.
       if (topic === undefined || (named ?? 0) >= topic.partitions.length) {
@@ -166,7 +163,10 @@ export class DelayedWriter {
       if ((named ?? 0) >= topic.partitions.length) throw noSuchPartition(message, topic.partitions.length)
       // If the partitions change, such a message must be placed afresh.
       if (delay.keepsPartition === true) message = copyMessage(message)
-      if (mayWaitElsewhere(topic, delay)) [topic, delay] = await this.#search(topic, delay)
+      if (mayWaitElsewhere(topic, delay) || mayMiss(topic, delay) || this.#searching.has(topic.name)) {
+        message = copyMessage(message)
+        ;[topic, delay] = await this.#inOrder(topic.name, this.#locate(topic, message, delay))
+      }
       route = this.#routes.get(topic.name) ?? this.#openRoute(topic)
       placed = route.enter(topic)
         ? this.#add(topic, message, delay)
@@ -216,6 +216,26 @@ export class DelayedWriter {
     return await route.later(ordinal, topic => this.#add(topic, message, delay))
   }
 
+  #inOrder<T> (topic: string, search: Promise<T>): Promise<T> {
+    const done: Promise<T> = Promise.allSettled([this.#searching.get(topic), search]).then(() => {
+      if (this.#searching.get(topic) === done) this.#searching.delete(topic)
+      return search
+    })
+    this.#searching.set(topic, done)
+    return done
+  }
+
+  /** Looks for the messages that this one names. */
+  async #locate (topic: KnownTopic, message: RawMessage, delay: Delay): Promise<[KnownTopic, Delay]> {
+    if (mayWaitElsewhere(topic, delay)) [topic, delay] = await this.#search(topic, delay)
+    if (mayMiss(topic, delay)) {
+      const key = bytesOrNull(message.key)
+      const partition = this.#partitionOf(topic, message, key, delay)
+      await this.messages.requireInReach(topic, partition, key, delay.cancel ?? delay.release!)
+    }
+    return [topic, delay]
+  }
+
   /** A message must go where its name waits already, to replace that one or be rejected as its duplicate. */
   async #search (known: KnownTopic, delay: Delay): Promise<[KnownTopic, Delay]> {
     const { topic, found: [foundIn] } = await this.messages.search.findOrFail(known, delay.ownId!)
@@ -227,26 +247,22 @@ export class DelayedWriter {
     const { key, value, timestampMs, headers } = (batch.refused ??= batch.builder.records())[index]!
     return route.later(ordinal, topic => {
       this.#headers.fillFrom(headers)
-      return this.#append(topic, this.#keyPartition(topic, delay) ?? batch.partition, key, value, timestampMs, delay)
+      return this.#append(topic, namePartition(topic, delay) ?? batch.partition, key, value, timestampMs, delay)
     })
   }
 
-  /** Returns the partition that the message's conditions select, whatever the producer's partitioner is. */
-  #keyPartition (topic: KnownTopic, delay: Delay): number | undefined {
-    const key = partitionKeyOf(delay)
-    if (delay.keepsPartition === true) this.#routes.get(topic.name)!.hasNames = true
-    if (key === undefined) return delay.foundIn
-    this.#routes.get(topic.name)!.hasKeys = true
-    return partitionOfKey(topic, key)
+  #partitionOf (topic: KnownTopic, message: RawMessage, key: Uint8Array | null, delay: Delay): number {
+    return namePartition(topic, delay) ?? this.#choice.chosenByProgram(topic, message) ??
+      this.#choice.choose(topic, key)
   }
 
   /** Appends a message to the open batch of its partition. */
   #add (topic: KnownTopic, message: RawMessage, delay: Delay): Placed {
     const { header, value: when } = delay
     const [key, value] = [bytesOrNull(message.key), bytesOrNull(message.value)]
-    const partition = this.#keyPartition(topic, delay) ?? this.#choice.chosenByProgram(topic, message) ??
-      this.#choice.choose(topic, key)
-    if (topic.keyPartitions !== undefined && key !== null) warnIfPinned(topic, key, delay, partition)
+    if (delay.keepsPartition === true) this.#routes.get(topic.name)!.hasNames = true
+    else if (partitionKeyOf(delay) !== undefined) this.#routes.get(topic.name)!.hasKeys = true
+    const partition = this.#partitionOf(topic, message, key, delay)
     const headers = this.#headers.fill(message)
     headers.add(header, String(when))
     addConditions(headers, delay)
@@ -269,13 +285,13 @@ export class DelayedWriter {
       this.#accumulators.add(topic.name, partition, this.#open(topic.name, partition))
     let queued = accumulator.filling
     if (
-      (ownId !== undefined && queued.batch.idempotencyKeyCount === idempotencyKeysMax) ||
+      (ownId !== undefined && queued.batch.nameCount === namesMax) ||
       !queued.batch.builder.append(key, value, timestampMs, this.#headers)
     ) {
       queued = accumulator.next()
       queued.batch.builder.append(key, value, timestampMs, this.#headers)
     }
-    if (ownId !== undefined) queued.batch.idempotencyKeyCount++
+    if (ownId !== undefined) queued.batch.nameCount++
     return { queued, index: queued.batch.builder.count - 1 }
   }
 
@@ -283,7 +299,7 @@ export class DelayedWriter {
     const begin = (): Batch => ({
       builder: new BatchBuilder(Math.min(this.#router.get(topic)?.bytesMax ?? batchBytesMax, batchBytesMax)),
       partition,
-      idempotencyKeyCount: 0
+      nameCount: 0
     })
     let sequence = new ProducerSequence()
     let topicId = ''
@@ -368,15 +384,14 @@ export class DelayedWriter {
   }
 }
 
-/** Even `partitionBy` cannot keep a message with its key while it is hashed over fewer partitions than the key. */
-function warnIfPinned ({ name, partitions }: KnownTopic, key: Uint8Array, delay: Delay, partition: number): void {
-  const text = partitionKeyOf(delay)
-  if (text === undefined || !isText(key, text) || keyPartition(key, partitions.length) === partition) return
-  warnOnce(
-    `delayed messages with partitionBy, idempotencyKey, cancel or release lose their order with their key's other ` +
-      `messages while topic ${name} has the setting ${keyPartitionsSetting}`
-  )
+/** Returns the partition that a name selects, or in which it was found. */
+function namePartition (topic: KnownTopic, delay: Delay): number | undefined {
+  const name = partitionKeyOf(delay)
+  return name === undefined ? delay.foundIn : partitionOfKey(topic, name)
 }
+
+const mayMiss = ({ partitions }: KnownTopic, { cancel, release }: Delay): boolean =>
+  (cancel ?? release) !== undefined && partitions.length > 1
 
 const outdated = (topic: string): BrokerError =>
   new BrokerError(

@@ -2,7 +2,6 @@
 import { ConditionAction } from '../../protocol/domain/conditions.ts'
 import { type Bytes, type RawMessage, topicProblem } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
-import { partitionText } from '../producer/serializers.ts'
 import { type DelayConditions, keyProblem } from './delay-conditions.ts'
 import type { NamedDelay } from './delayed-message.ts'
 
@@ -20,9 +19,6 @@ export interface ImmediateCondition {
   readonly topic: string
   readonly target: string
   readonly action: typeof ConditionAction['cancel' | 'release']
-  /** Whether any partition may have the target. If not, it is where `partitionBy` or its name puts it. */
-  readonly isAnywhere: boolean
-  readonly partitionBy?: string | undefined
   /** The key of the message that has the condition. */
   readonly key: Bytes | null | undefined
   /** Set if the condition must follow a message that is not written yet, and so cannot travel with its own. */
@@ -46,25 +42,23 @@ export function checkedCancellation ({ cancelDelayed: named, key, delay }: Messa
   if (delay !== undefined) {
     throw new RingMQError('INVALID_ARGUMENT', 'cancelDelayed acts at once, so it needs a message without a delay')
   }
-  return { topic, target, action: ConditionAction.cancel, isAnywhere: true, key: copyOf(key), index: -1 }
+  return { topic, target, action: ConditionAction.cancel, key: copyOf(key), index: -1 }
 }
 
 /**
- * Returns the condition of a message without a delay, and the fields that it consists of. An invalid `cancel` or
- * `release` is left to cause a warning, because earlier versions have sent such messages.
+ * Returns the condition of a message without a delay, and the field that states it.
+ * @throws RingMQError  INVALID_ARGUMENT
  */
 export function conditionOf (message: Message): [ImmediateCondition, fields: string[]] | undefined {
   if (message.cancelDelayed !== undefined) return [checkedCancellation(message), ['cancelDelayed']]
-  const name = isName(message.cancel) ? 'cancel' : 'release'
-  const target = message[name]
-  if (!isName(target)) return undefined
-  const { topic, key } = message
-  const partitionBy = [message.partitionBy, (message as { [partitionText]?: string })[partitionText]].find(isName)
-  const action = ConditionAction[name]
-  return [{ topic, target, action, isAnywhere: false, partitionBy, key: copyOf(key), index: -1 }, [name, 'partitionBy']]
+  const name = message.cancel === undefined ? 'release' : 'cancel'
+  const { topic, key, [name]: target } = message
+  // A consumed message that is sent on may have a method of this name.
+  if (target === undefined || (typeof target === 'function' && 'offset' in message)) return undefined
+  const problem = keyProblem(name, target)
+  if (problem !== undefined) throw problem
+  return [{ topic, target, action: ConditionAction[name], key: copyOf(key), index: -1 }, [name]]
 }
-
-const isName = (name: unknown): name is string => typeof name === 'string' && keyProblem('', name) === undefined
 
 const copyOf = (key: Bytes | null | undefined): Bytes | null | undefined =>
   typeof key === 'object' && key !== null && ArrayBuffer.isView(key) ? Buffer.from(key) : key

@@ -13,18 +13,17 @@ import { sleep } from '../timers.ts'
 
 export const keyPartitionsOf = (topic: TopicInfo): number => topic.keyPartitions ?? topic.partitions.length
 
-/** Returns the partition that an idempotency key, or the `partitionBy` in its place, selects. */
+/** Returns the partition that a name selects for a message without a key. */
 export const partitionOfKey = (topic: TopicInfo, key: string): number =>
   keyPartition(Buffer.from(key), keyPartitionsOf(topic))
 
 /** Whether a message with this one's name may wait where its key belonged before partitions were added. */
-export const mayWaitElsewhere = (topic: TopicInfo, { keepsPartition }: Delay): boolean =>
-  keepsPartition === true && topic.keyPartitions !== undefined
+export const mayWaitElsewhere = (topic: TopicInfo, { ownId, keepsPartition }: Delay): boolean =>
+  keepsPartition === true && ownId !== undefined && topic.keyPartitions !== undefined
 
 /** Whether a condition may act in the partition of its own message, as that is stored. */
-export const actsIn = (condition: ImmediateCondition, topic: TopicInfo, partition: number): boolean =>
-  condition.topic === topic.name && condition.waits !== true &&
-  (condition.partitionBy === undefined || partitionOfKey(topic, condition.partitionBy) === partition)
+export const actsIn = (condition: ImmediateCondition, topic: TopicInfo): boolean =>
+  condition.topic === topic.name && condition.waits !== true
 
 interface Waiter {
   readonly ordinal: number
@@ -36,7 +35,7 @@ interface Waiter {
 export class KeyRoute {
   keyPartitions: number
   partitionCount: number
-  /** Whether a key has selected the partition of any message. Until then, brokers need not check the number. */
+  /** Whether a name has selected the partition of any message. Until then, brokers need not check the number. */
   hasKeys = false
   /** The same for named messages that follow their keys, and so depend on `partitionCount`. */
   hasNames = false

@@ -56,7 +56,7 @@ interface Partition {
 }
 
 const watchedBytesMax = 256 * 2 ** 20
-/** The estimated memory needed to track one message, not counting its idempotency key. */
+/** The estimated memory needed to track one message, not counting its name. */
 const messageBytes = 100
 /** The most messages that one query asks about. It must exceed the 2,000 that a leader can deliver between queries. */
 const queriedMax = 5000

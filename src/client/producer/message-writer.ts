@@ -287,7 +287,7 @@ export class MessageWriter {
       queued = accumulator.next()
       queued.batch.append(key, value, timestampMs, block)
     }
-    if (message[condition] !== undefined && actsIn(message[condition], topic, chosen)) {
+    if (message[condition] !== undefined && actsIn(message[condition], topic)) {
       queued.batch.attach(message[condition])
     }
     return { queued, sent: { topic: topic.name, partition: chosen, offset: queued.batch.count - 1 } }

@@ -19,8 +19,7 @@ import { warnOnce } from '../warnings.ts'
 
 /**
  * A message for `producer.send`. To forward a consumed message, pass it with another topic. The fields `delayName`,
- * `replace`, `hold` and `priority` need a `delay`, which may be 0. Without one, `partitionBy` only says where `cancel`
- * and `release` look.
+ * `replace`, `hold` and `priority` need a `delay`, which may be 0.
  */
 export interface OutgoingMessage<Key = Bytes, Value = Bytes>
   extends ProduceMessage<Key, Value>, DelayConditions, CancelOption
@@ -28,15 +27,14 @@ export interface OutgoingMessage<Key = Bytes, Value = Bytes>
   /** Delays delivery by a duration, counted from the message's arrival at the broker, or until a date. */
   readonly delay?: Duration | Date | undefined
   /**
-   * A name of 1 to 255 bytes by which the broker recognises a duplicate message. With a `delay`, it selects the
-   * partition, and a duplicate fails with `DUPLICATE_RESOURCE` while the first message waits. Without a `delay`, it is
-   * the default for `key`, and the duplicate is dropped only if the topic has `ringmq.dedup=id`.
+   * A name of 1 to 255 bytes by which the broker recognises a duplicate message. It is the default for
+   * `key`, and the duplicate is dropped only if the topic has `ringmq.dedup=id`.
    */
   readonly idempotencyKey?: string | undefined
 }
 
 const immediateFields = [...sendFields, 'idempotencyKey']
-const delayedFields = [...sendFields, ...conditionNames]
+const delayedFields = [...immediateFields, ...conditionNames]
 
 /**
  * Validates a message and converts it for the writers. It is copied only if it has a delay, a condition or an
@@ -83,12 +81,17 @@ function withoutDelay (given: OutgoingMessage, partitioner: AnyPartitioner, fiel
 }
 
 function withDelivery (given: OutgoingMessage, partitioner: AnyPartitioner): RawSend {
-  const { delay } = given
+  const { delay, idempotencyKey: id } = given
   if (given.cancelDelayed !== undefined) checkedCancellation(given)
   const isAtDate = typeof delay === 'object' && isDate(delay)
   const message = { ...fieldsOf(given), delay: isAtDate ? 0 : delay }
-  const problem = messageToSendProblem(message, partitioner, delayedFields)
+  const problem = messageToSendProblem(message, partitioner, delayedFields) ?? optionalKeyProblem('idempotencyKey', id)
   if (problem !== undefined) throw problem
+  if (id !== undefined) {
+    message.headers = { ...message.headers, 'ringmq-id': id }
+    // Otherwise a name selects the partition, which is the same for every duplicate too.
+    if ((given.delayName ?? given.cancel ?? given.release) === undefined) message.key ??= id
+  }
   const when = isAtDate
     ? { header: 'ringmq-deliver-at', value: requireMoment('delay', delay) } as const
     : { header: 'ringmq-delay-ms', value: durationMs(delay!)! } as const

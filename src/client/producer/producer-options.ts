@@ -84,8 +84,7 @@ export interface ProducerOptions<Key = Bytes, Value = Bytes>
   readonly partitioner?: Partitioner | PartitionFunction | undefined
   /**
    * Returns a text that is hashed in place of the key, such as a field of the value. The function gets each message
-   * before the serializers do. Its result is also the default `partitionBy` of a delayed message with an
-   * `idempotencyKey`, `cancel` or `release`. It cannot be combined with a `partitioner`.
+   * before the serializers do. It cannot be combined with a `partitioner`.
    */
   readonly partitionBy?: PartitionBy<Key, Value> | undefined
   /**

@@ -71,8 +71,4 @@ function placeBy (partitionBy: (message: never) => string, given: object, result
   if (isPromise(text)) text.catch(() => {}) // a rejection would otherwise end the process
   if (typeof text !== 'string') throw invalidArgument('the result of partitionBy', text, 'a text')
   result[partitionText] = text
-  // These names of a delayed message would otherwise select its partition.
-  if (result.delay !== undefined && (result.idempotencyKey ?? result.cancel ?? result.release) !== undefined) {
-    result.partitionBy ??= text
-  }
 }

@@ -96,10 +96,10 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
     ErrorCode.INVALID_RECORD,
     'a message has more than one header ringmq-delay-cancel or ringmq-delay-release; send a message for each'
   ],
-  [ErrorCode.INVALID_RECORD, 'a message has more than one idempotency key in ringmq-delay-replace and ringmq-delay-id'],
+  [ErrorCode.INVALID_RECORD, 'a message has more than one name in ringmq-delay-replace and ringmq-delay-id'],
   [ErrorCode.INVALID_RECORD, `ringmq-delay-priority is not one whole number from 0 to ${messagePriorityMax}`],
   [ErrorCode.INVALID_RECORD, 'ringmq-delay-hold-ms is not one whole number in decimal digits'],
-  [ErrorCode.INVALID_RECORD, 'a held message needs an idempotency key (ringmq-delay-id), by which it is released'],
+  [ErrorCode.INVALID_RECORD, 'a held message needs a name (ringmq-delay-id), by which it is released'],
   [
     ErrorCode.INVALID_RECORD,
     'a held message cannot have ringmq-deliver-at; its ringmq-delay-ms or ringmq-delay-level counts from its release'
@@ -119,7 +119,7 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
   ],
   [
     ErrorCode.DUPLICATE_RESOURCE,
-    'an earlier message of this batch or transaction names the same idempotency key; ' +
+    'an earlier message of this batch or transaction names the same delayed message; ' +
     'use ringmq-delay-replace in place of ringmq-delay-id'
   ],
   [

@@ -1,7 +1,7 @@
 /**
- * The idempotency key of a delayed message selects its partition, so adding partitions would hide waiting messages from
- * later cancels, releases and replacements. A topic setting therefore pins the number of partitions over which such
- * keys are hashed. docs/internals/pending.md explains who sets it.
+ * A delayed message's name selects its partition if it has no key, so adding partitions would hide waiting messages
+ * from later cancels, releases and replacements. A topic setting therefore pins the number of partitions over which
+ * names are hashed. docs/internals/pending.md explains who sets it.
  *
  * - A leader that does not reply in time causes a pin, because a needless one only leaves partitions unused.
  * - The pin's record precedes that of the new partitions, and has no effect without it.
@@ -32,8 +32,8 @@ export const isHashedOtherwise = (topic: Topic, { keyPartitions = 0, partitionCo
   (partitionCount !== 0 && partitionCount !== topic.partitions.length)
 
 const pinWarning = (topic: string, count: number): string =>
-  `delayed messages with idempotency keys may be waiting in topic ${topic}, so ${keyPartitionsSetting}=${count} ` +
-  'keeps all such keys in their old partitions, where they lose their order with ordinary messages of the same key. ' +
+  `delayed messages with names may be waiting in topic ${topic}, so ${keyPartitionsSetting}=${count} ` +
+  'keeps those names in their old partitions. ' +
   "Kafka's clients and SDKs before 0.4.0 ignore this setting. " +
   `Once no such message waits, remove it: ringmq topic alter ${topic} --set ${keyPartitionsSetting}=`
 

@@ -44,7 +44,7 @@ t.test('a hole swallows the ends of transactions, messages and jobs, of which la
   const useNames = async (value: string) => {
     await jobs.put('mail', value, { idempotencyKey: 'key' })
     await jobs.setSchedule('report', { topic: 'reports', body: value }, yearly)
-    return (await delayed.send({ topic, value, delay, idempotencyKey: 'key' })).id
+    return (await delayed.send({ topic, value, delay, delayName: 'key' })).id
   }
 
   const oldest = await backUp(site, original)

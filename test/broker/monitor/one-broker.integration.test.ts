@@ -61,7 +61,7 @@ t.test('a full disk, and the deliveries that it holds up', async t => {
     alertsLateMs: 400
   })
   await run('create-topic --topic orders')
-  await run('delay send --topic orders --message hello --delay 1h --idempotency-key a')
+  await run('delay send --topic orders --message hello --delay 1h --delay-name a')
   await sdk.delayedProducer().setSchedule('pulse', { topic: 'orders', value: 'tick' }, { every: '1s' })
   // A measurement of the free space is valid for 2 s, so the disk must be full that long before the message is due.
   await until(async () => {

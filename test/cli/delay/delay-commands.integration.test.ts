@@ -25,12 +25,12 @@ t.test('a message from its sending to its delivery', async t => {
     '30m',
     '--header',
     'a=b=c',
-    '--idempotency-key',
+    '--delay-name',
     'order 17'
   )
   t.match(sent, { code: 0, stdout: /^[0-9a-f]{8}-0-0 \(order 17\) is due at \d{4}-.*Z \(in (29|30)m.*\)\n$/ })
   const id = sent.stdout.split(' ')[0]!
-  for (const name of [[id], ['--topic', 'orders', '--idempotency-key', 'order 17']]) {
+  for (const name of [[id], ['--topic', 'orders', '--delay-name', 'order 17']]) {
     t.match(await run('query', ...name), { code: 0, stdout: sent.stdout.split(' (in')[0] })
   }
   t.match(await run('list', '--topic', 'orders'), {
@@ -121,10 +121,10 @@ t.test('why a message is not there', async t => {
     t.match(await run('why', id), { code: 0, stdout: new RegExp(`^${id} is not known\n[^]*${line.source}`) })
   }
   t.match(
-    (await run('why', '--topic', 'orders', '--idempotency-key', 'nobody')).stdout,
+    (await run('why', '--topic', 'orders', '--delay-name', 'nobody')).stdout,
     /^no message of orders with the name nobody waits\n {2}a name finds a message only while it waits/
   )
-  const name = ['--topic', 'orders', '--idempotency-key', 'nobody']
+  const name = ['--topic', 'orders', '--delay-name', 'nobody']
   t.match(await run('cancel', ...name), { code: exitCode.rejected, stderr: /no message of orders/ })
 })
 
@@ -134,8 +134,8 @@ t.test('wrong words are explained', async t => {
     [['send', '--message', 'x', '--delay', '5s'], /no topic named/],
     [['send', '--topic', 'orders', '--message', 'x'], /either --delay DURATION or --at TIME/],
     [
-      ['send', '--topic', 'orders', '--message', 'x', '--delay', '5s', '--idempotency-key', ''],
-      /--idempotency-key: "" is not allowed; allowed: a text of 1 to 255 bytes/
+      ['send', '--topic', 'orders', '--message', 'x', '--delay', '5s', '--delay-name', ''],
+      /--delay-name: "" is not allowed; allowed: a text of 1 to 255 bytes/
     ],
     [
       ['send', '--topic', 'orders', '--message', 'x', '--delay', '5'],
@@ -155,7 +155,7 @@ t.test('wrong words are explained', async t => {
     ],
     [['query'], /no message named/],
     [['query', 'order-17'], /"order-17" is not a delayed message id.*--topic NAME --delay-name order-17/],
-    [['cancel', '--idempotency-key', 'x'], /no topic named/],
+    [['cancel', '--delay-name', 'x'], /no topic named/],
     [['reschedule', '00000000-0-0'], /either --delay DURATION or --at TIME/],
     [['list', '--topic', 'nowhere'], /there is no topic nowhere/, 4]
   ]
@@ -165,17 +165,17 @@ t.test('wrong words are explained', async t => {
 })
 
 t.test('text of users stays text', async t => {
-  const id = await send('--level', '2h', '--idempotency-key', 'a\nb\x1b[31m')
+  const id = await send('--level', '2h', '--delay-name', 'a\nb\x1b[31m')
   t.match(await run('query', id), { stdout: /\(a\\u\{a\}b\\u\{1b\}\[31m\)/ })
   t.match(await run('list', '--topic', 'orders'), { stdout: /│ a\\u\{a\}b\\u\{1b\}\[31m │/ })
 })
 
 t.test('held messages are listed, explained, released and replaced, or expire', async t => {
-  const named = ['--topic', 'orders', '--idempotency-key', 'ship']
-  const old = await send('--idempotency-key', 'ship', '--hold', '1h')
-  const held = await send('--idempotency-key', 'ship', '--hold', '1h', '--delay', '5m', '--replace', '--priority', '7')
-  const forgotten = await send('--idempotency-key', 'forgotten', '--hold', '1h')
-  t.match(await run('why', old), { stdout: /was replaced by a later message.*\n.*\n.*query by its idempotency key/ })
+  const named = ['--topic', 'orders', '--delay-name', 'ship']
+  const old = await send('--delay-name', 'ship', '--hold', '1h')
+  const held = await send('--delay-name', 'ship', '--hold', '1h', '--delay', '5m', '--replace', '--priority', '7')
+  const forgotten = await send('--delay-name', 'forgotten', '--hold', '1h')
+  t.match(await run('why', old), { stdout: /was replaced by a later message.*\n.*\n.*query by its name/ })
   t.match(await run('why', ...named), { stdout: /is held until.*\n.*\n.*5m after it is released\n.*priority is 7/ })
   t.match(await run('list', '--topic', 'orders'), { stdout: /ship .*held, expires when due; priority 7/ })
   t.match(await run('release', ...named), { code: 0, stdout: `${held} (ship) is due at` })
@@ -183,7 +183,7 @@ t.test('held messages are listed, explained, released and replaced, or expire', 
   t.match(await run('query', held), { stdout: /was delivered/ })
   t.match(await run('release', forgotten), { code: exitCode.rejected, stderr: /cannot be released: .* expired/ })
   const sending = ['send', '--topic', 'orders', '--message', 'x']
-  t.match(await run(...sending, '--hold', '1h'), { code: exitCode.usage, stderr: /hold needs an --idempotency-key/ })
+  t.match(await run(...sending, '--hold', '1h'), { code: exitCode.usage, stderr: /hold needs a --delay-name/ })
   t.match(await run(...sending, '--delay', '1s', '--priority', '1.5'), { code: exitCode.usage, stderr: /--priority/ })
 })
 

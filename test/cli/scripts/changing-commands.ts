@@ -35,8 +35,7 @@ const fresh = ['topic delete old', 'topic create old --partitions 2']
 const filled = [...fresh, 'produce old a --partition 0 --count 3', 'produce old a --partition 1 --count 3']
 const group = 'group reset-offsets billing --topic orders --to-earliest --execute'
 const share = 'group reset-offsets mailers --share --topic orders --to-earliest --execute'
-const delayed = 'delay send orders a --delay 1h --idempotency-key late --partition-by anna --replace --json'
-const byKey = '--topic orders --idempotency-key late --partition-by anna'
+const delayed = 'delay send orders a --delay 1h --delay-name late --key anna --replace --json'
 const job = ['jobs empty mail', 'jobs put mail a --idempotency-key known --json']
 const reserved = ['jobs empty work', 'jobs put work a', 'jobs reserve work --then keep --json']
 const schedules = [
@@ -87,7 +86,7 @@ export const rows: readonly Row[] = [
   row(
     'produce orders a --count 2 --partition 1 --key k --header h=v --timestamp 2026-01-01 --key-hash crc32 --compression gzip --acks all'
   ),
-  row('produce orders a --delay 1h --idempotency-key paid', 'delay cancel --topic orders --idempotency-key paid'),
+  row('produce orders a --delay 1h'),
   row('produce events --file lines.txt --message-group anna'),
   row('consume orders --group readers --count 1', 'group delete readers'),
   row('consume kept --partition 0 --from 1 --until 2100-01-01 --key k'),
@@ -102,15 +101,15 @@ export const rows: readonly Row[] = [
   row('group delete billing --topic orders', group),
 
   row('delay send orders a --delay 1h --key k --partition 1 --header h=v --priority 1'),
-  row('delay send orders a --at 2026-01-01 --cancel gone --partition-by anna'),
-  row('delay send orders a --hold 1h --idempotency-key held --replace --release gone --partition-by anna'),
+  row('delay send orders a --at 2026-01-01 --cancel gone --key anna'),
+  row('delay send orders a --hold 1h --delay-name held --replace --release gone --key anna'),
   row('delay send orders a --delay 1h --delay-name named --key k --replace'),
-  ...['ID', byKey, '--topic orders --delay-name late'].flatMap(
+  ...['ID', '--topic orders --delay-name late'].flatMap(
     name => [row(`delay cancel ${name}`, delayed), row(`delay release ${name}`, delayed.replace('--delay', '--hold'))]
   ),
   row('delay reschedule ID --delay 2h', delayed),
   row('delay reschedule --topic orders --delay-name late --delay 2h', delayed),
-  row(`delay reschedule ${byKey} --at 2026-01-01`, delayed),
+  row('delay reschedule --topic orders --delay-name late --at 2026-01-01', delayed),
 
   row(
     'jobs put mail a --priority 1 --delay 1h --ttr 1m --idempotency-key first --key k --keep 1h --keep-failed 1h',

@@ -31,7 +31,7 @@ const wideWhenEmpty =
 const validNames: readonly MistakeName[] = ['two with a space', 'two with a comma', 'trailing slash']
 const anyName = listed(`
   tube, group, name, dir, --tube, --group, --user, --client-id, --transactional-id, --subject, --idempotency-key,
-  --delay-name, --debounce-id, --message-group, --partition-by, --cancel, --release, --store, --archive, --out,
+  --delay-name, --debounce-id, --message-group, --cancel, --release, --store, --archive, --out,
   quota --name`)
 
 /** The position of each value among a line's words, with the name of its argument or flag. */

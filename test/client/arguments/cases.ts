@@ -44,7 +44,7 @@ async function read ({ other, topic }: ClientScene): Promise<unknown> {
 }
 
 async function readDelayed ({ other, topic }: ClientScene): Promise<unknown> {
-  const found = await other.delayedProducer().query({ topic, idempotencyKey: 'id' })
+  const found = await other.delayedProducer().queryNamed({ topic, delayName: 'id' })
   return [...pick(found, 'state', 'key', 'value', 'repeatedHeaders', 'priority'), found.due?.getTime() === laterMs]
 }
 
@@ -72,10 +72,10 @@ const transaction = (args: Arguments): Case<ClientScene> => ({ call, subject, to
 const asAdmin = (step: (admin: Admin, topic: string) => Promise<unknown>): Case<ClientScene> => ({ other, topic }) =>
   step(other.admin(), topic)
 
-const conditions = () => ({ idempotencyKey: 'id', priority: 5 })
+const conditions = () => ({ delayName: 'id', priority: 5 })
 const sendOne = (more = {}): Case<ClientScene> => ({ other, topic }) => other.producer().send(message(topic, more))
 const waiting = sendOne({ ...conditions(), delay: '1h' })
-const byKey: Arguments = topic => [{ topic, idempotencyKey: 'id' }]
+const byKey: Arguments = topic => [{ topic, delayName: 'id' }]
 const scheduled: Case<ClientScene> = ({ other, topic }) =>
   other.delayedProducer().setSchedule('name', message(topic), yearly())
 const byName: Arguments = topic => [{ topic, name: 'name' }]
@@ -153,9 +153,6 @@ export const clientCases: Cases<ClientScene> = {
     delayed(topic => [message(topic), new Date(laterMs), conditions()]),
     readDelayed
   ),
-  'DelayedProducer.cancel': steps(waiting, delayed(byKey), readDelayed),
-  'DelayedProducer.reschedule': steps(waiting, delayed(topic => [...byKey(topic), new Date(laterMs)]), readDelayed),
-  'DelayedProducer.release': steps(sendOne({ ...conditions(), delay: '1h', hold: '1h' }), delayed(byKey), readDelayed),
   'DelayedProducer.cancelNamed': steps(waiting, delayed(byKey), readDelayed),
   'DelayedProducer.rescheduleNamed': steps(
     waiting,

@@ -69,7 +69,7 @@ async function testClient (t: Test, cases: Cases<ClientScene>, connect: () => Sd
     await compare(t, title, ['cold', 'new topic', 'warm'], async ({ topic, call }, state) => {
       await other.admin().createTopic({ name: topic, partitions: 1, config: { 'ringmq.delay': 'true' } })
       // Any call that looks the topic up fills the cache that sends use.
-      if (state === 'warm') await subject.delayedProducer().query({ topic, idempotencyKey: 'none' })
+      if (state === 'warm') await subject.delayedProducer().queryNamed({ topic, delayName: 'none' })
       return await run({ topic, call, subject, other })
     })
   }

@@ -14,14 +14,14 @@ const topic = 'numbers'
 
 t.test('a message shows its content until it has ended', async t => {
   const message = { topic, key: 'k', value: null, headers: { h: ['1', '2'] } }
-  const { id } = await delayed.produceDelayedAfter(message, '1h', { idempotencyKey: 'a', hold: '1h' })
+  const { id } = await delayed.produceDelayedAfter(message, '1h', { delayName: 'a', hold: '1h' })
   const [one, two] = [Buffer.from('1'), Buffer.from('2')]
-  for (const found of await Promise.all([id, id, { topic, idempotencyKey: 'a' }].map(name => delayed.query(name)))) {
+  for (const found of await Promise.all([id, id, { topic, delayName: 'a' }].map(name => delayed.queryNamed(name)))) {
     const { key, value, headers, repeatedHeaders } = found
     t.strictSame([key, value, headers, repeatedHeaders], [Buffer.from('k'), null, { h: two }, { h: [one, two] }])
   }
   t.notOk('key' in await delayed.query(id, { content: false }))
-  const next = await delayed.produceDelayedAfter({ topic, value: 'new' }, '1h', { idempotencyKey: 'a', replace: true })
+  const next = await delayed.produceDelayedAfter({ topic, value: 'new' }, '1h', { delayName: 'a', replace: true })
   t.equal(String((await delayed.query(next.id)).value), 'new')
   const { state, key, contentError } = await delayed.query(id)
   t.strictSame([state, key, contentError], ['replaced', undefined, undefined])

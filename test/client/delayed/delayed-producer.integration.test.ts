@@ -97,19 +97,19 @@ t.test('an own id finds its message, and is taken while that waits', async t => 
   await createTopic(raw, 'orders', 8)
   const ownIds = Array.from({ length: 40 }, (_, i) => `order-${i}`)
   const put = async (ownId: string): Promise<string> =>
-    (await delayed.produceDelayed({ topic: 'orders', value: ownId }, '1h', { idempotencyKey: ownId })).id
+    (await delayed.produceDelayed({ topic: 'orders', value: ownId }, '1h', { delayName: ownId })).id
   const ids = await Promise.all(ownIds.map(put))
   t.ok(new Set(ids.map(id => id.split('-')[1])).size > 1, 'on several partitions')
   t.same(
-    await Promise.all(ownIds.map(async ownId => (await delayed.query({ topic: 'orders', idempotencyKey: ownId })).id)),
+    await Promise.all(ownIds.map(async ownId => (await delayed.queryNamed({ topic: 'orders', delayName: ownId })).id)),
     ids
   )
   const again = await Promise.allSettled([...ownIds.slice(0, 20), 'another', ...ownIds.slice(20)].map(put))
   t.same(again.filter(({ status }) => status === 'fulfilled').length, 1, 'those that are taken fail alone')
   t.match(again[0], { reason: { code: 'DUPLICATE_RESOURCE' } })
-  t.match(await delayed.cancel({ topic: 'orders', idempotencyKey: 'order-7' }), { id: ids[7], state: 'cancelled' })
+  t.match(await delayed.cancelNamed({ topic: 'orders', delayName: 'order-7' }), { id: ids[7], state: 'cancelled' })
   t.not(await put('order-7'), ids[7])
-  t.match(await delayed.query({ topic: 'orders', idempotencyKey: 'nobody' }), {
+  t.match(await delayed.queryNamed({ topic: 'orders', delayName: 'nobody' }), {
     id: null,
     ownId: 'nobody',
     state: 'unknown'
@@ -183,8 +183,8 @@ t.test('wrong values are refused in words, and nothing is sent', async t => {
     [() => delayed.produceDelayed({ ...good, headers: { n: 7 } }, 1), /^headers\.n: 7 /],
     [() => delayed.produceDelayed({ ...good, headers: 'n' }, 1), /^headers: "n" /],
     [
-      () => delayed.produceDelayed(good, 1, { idempotencyKey: 'ä'.repeat(128) }),
-      /^idempotencyKey: "ä+…? is not allowed; allowed: a text of 1 to 255 bytes$/
+      () => delayed.produceDelayed(good, 1, { delayName: 'ä'.repeat(128) }),
+      /^delayName: "ä+…? is not allowed; allowed: a text of 1 to 255 bytes$/
     ],
     [
       () => delayed.produceDelayed(good, 1, { delayname: 'order-1' }),
@@ -195,9 +195,9 @@ t.test('wrong values are refused in words, and nothing is sent', async t => {
     [() => delayed.sendDelayed(good, new Date(NaN)), /^at: an object \(Date\) /],
     [() => delayed.produceDelayedAfter(good, '90'), /^delay: "90" .*'90s'/],
     [() => delayed.produceDelayedAfter(good, -1), /^delay: -1 /],
-    [() => delayed.query('order-1'), /^id: "order-1" .*an idempotency key needs its topic/],
-    [() => delayed.query({ idempotencyKey: 'order-1' }), /^topic: undefined /],
-    [() => delayed.cancel({ topic: 'orders' }), /^pass the message's id, or /],
+    [() => delayed.query('order-1'), /^id: "order-1" .*for a name, pass/],
+    [() => delayed.queryNamed({ delayName: 'order-1' }), /^topic: undefined /],
+    [() => delayed.cancel({ topic: 'orders' }), /only by its id or its delayName/],
     [() => delayed.reschedule('00000000-0-0', -1), /^at: -1 /],
     [() => delayed.reschedule('00000000-0-0', 1_797_750_000), /^at: 1797750000 .*not seconds/],
     [() => delayed.list({ topic: 'orders', from: 'now' }).next(), /^from: "now" /],
@@ -253,7 +253,7 @@ t.test('what cannot be done fails with a code', async t => {
     message: /ringmq\.delay\.max/
   })
   await t.rejects(delayed.produceDelayed({ topic: 'a b', value: '' }, 1), { code: 'INVALID_TOPIC_EXCEPTION' })
-  await t.rejects(delayed.query({ topic: 'nowhere', idempotencyKey: 'x' }), {
+  await t.rejects(delayed.queryNamed({ topic: 'nowhere', delayName: 'x' }), {
     code: 'UNKNOWN_TOPIC_OR_PARTITION',
     message: 'there is no topic nowhere'
   })

@@ -1,7 +1,6 @@
 /** A key keeps its partition and its order beside delays, conditions and added partitions, or the SDK warns. */
 import t, { type Test } from 'tap'
 import { warned } from '../../../src/client/warnings.ts'
-import { keyPartitionsSetting } from '../../../src/protocol/domain/key-partitions.ts'
 import { RingMQ, startBroker } from '../../../src/index.ts'
 
 const broker = await startBroker({ dataDir: 'memory', port: 0, clock: 'manual' })
@@ -26,30 +25,32 @@ function watchWarnings (t: Test): (call: () => Promise<unknown>) => Promise<stri
   }
 }
 
-t.test('an option that outranks the key or the partitioner warns', async t => {
-  const warningOf = watchWarnings(t)
+t.test('the key chooses the partition, whatever names a delayed message has', async t => {
   await admin.createTopic({ name: 'orders', partitions: 6 })
-  const order = { topic: 'orders', key: 'order-17', value: '', delay: '1h' } as const
-  for (const option of ['idempotencyKey', 'cancel', 'release', 'partitionBy']) {
-    t.match(await warningOf(() => producer.send({ ...order, [option]: 'other' })), /its key.* Set partitionBy/)
-    t.equal(await warningOf(() => producer.send({ ...order, [option]: 'order-17' })), '')
+  for (const key of 'abcdef') {
+    const order = { topic: 'orders', key, value: '' }
+    const { partition } = await producer.send(order)
+    for (const option of ['delayName', 'cancel', 'release']) {
+      t.hasStrict(await producer.send({ ...order, delay: '1h', [option]: `${option} ${key}` }), { partition })
+    }
   }
-  const cancel = { ...order, cancel: 'expiry-17' }
-  t.equal(await warningOf(() => producer.send({ ...cancel, key: null })), '')
-  t.equal(await warningOf(() => producer.send({ ...cancel, key: Buffer.from('a'), partitionBy: 'a' })), '')
-  const json = client.producer({ serializers: { key: (key: string) => JSON.stringify(key) } })
-  t.match(await warningOf(() => json.send({ ...cancel, partitionBy: 'order-17' })), /serialized text/)
-  t.match(await warningOf(() => client.producer({ partitioner: () => 0 }).send(cancel)), /^the partitioner .* cancel/)
-  const [spreading, plain] = [client.producer({ partitioner: 'random' }), { topic: 'orders', key: 'b', value: '' }]
-  t.match(await warningOf(() => spreading.send({ ...plain, idempotencyKey: 'a' })), /duplicates are not dropped/)
-  const schedule = (message: typeof plain) => client.delayedProducer().setSchedule('s', message, { every: '1d' })
-  const { partition } = await producer.send(plain)
-  t.match(await warningOf(() => schedule(plain)), `its key selects partition ${partition}`)
-  t.equal(await warningOf(() => schedule({ ...plain, ...{ partition } })), '')
+})
 
-  await admin.createTopic({ name: 'pinned', partitions: 6, config: { [keyPartitionsSetting]: '1' } })
-  const pinned = { ...plain, topic: 'pinned', delay: 0, partitionBy: plain.key }
-  t.match(await warningOf(() => producer.send(pinned)), keyPartitionsSetting)
+t.test('a delayed cancel or release is refused if its target waits under another key', async t => {
+  const [topic, delay] = ['chains', '1h'] as const
+  await admin.createTopic({ name: topic, partitions: 6 })
+  const { partition } = await producer.send({ topic, key: 'a', value: '', delay, hold: delay, delayName: 'tip' })
+  for (const link of [{ key: 'b', release: 'tip' }, { key: 'b', cancel: 'tip' }, { release: 'tip' }]) {
+    await t.rejects(producer.send({ topic, value: '', delay, ...link }), {
+      code: 'INVALID_ARGUMENT',
+      message: `would miss tip, which waits in partition ${partition}`
+    })
+  }
+  t.hasStrict(await client.delayedProducer().stats({ topic }), { total: 1 })
+  const message = { topic, key: 'a', value: '', delay }
+  const sent = await producer.sendBatch([{ ...message, cancel: 'tip' }, message])
+  const [first, second] = sent.map(({ id }) => Number(id!.split('-')[2]))
+  t.ok(first! < second!, 'the search does not reorder sends')
 })
 
 t.test('adding partitions warns where a topic relies on the partitions of its keys', async t => {
@@ -70,7 +71,7 @@ t.test('adding partitions warns where a topic relies on the partitions of its ke
 t.test('a message without delay keeps its place in a transaction', async t => {
   const topic = 'atomic'
   await admin.createTopic({ name: topic, partitions: 1, config: { 'ringmq.delay': 'true' } })
-  await producer.send({ topic, value: 'expired', delay: '1h', idempotencyKey: 'expiry' })
+  await producer.send({ topic, value: 'expired', delay: '1h', delayName: 'expiry' })
   await producer.transaction(async tx => {
     tx.send({ topic, value: 'paid', delay: 0, headers: { 'ringmq-delay-cancel': 'expiry' } })
     await tx.send({ topic, value: 'shipped' })
@@ -84,7 +85,7 @@ t.test('a send does not wait for the open transaction that holds up its message'
   await admin.createTopic({ name: topic, partitions: 1, config: { 'ringmq.delay': 'true' } })
   await producer.transaction(async tx => {
     await tx.send({ topic, value: 'first', delay: '1h', headers: { 'ringmq-delay-id': 'draft' } })
-    await producer.send({ topic, value: 'second', delay: 0, idempotencyKey: 'draft', replace: true })
+    await producer.send({ topic, value: 'second', delay: 0, delayName: 'draft', replace: true })
   })
   await broker.clock.advance('2h')
   t.same(await valuesIn(topic), ['second'])

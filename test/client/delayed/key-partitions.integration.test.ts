@@ -1,4 +1,4 @@
-/** Idempotency keys reach their waiting messages after a topic has got more partitions. */
+/** Names reach their waiting messages after a topic has got more partitions. */
 import t from 'tap'
 import { keyPartitionsSetting } from '../../../src/protocol/domain/key-partitions.ts'
 import { type OutgoingMessage, RingMQ } from '../../../src/index.ts'
@@ -19,14 +19,14 @@ const keys = numbers(20)
 const sendEach = (client: RingMQ, topic: string, fields: (key: string) => Partial<OutgoingMessage>) =>
   Promise.all(keys.map(key => client.producer().send({ topic, value: 'old', delay: '1h', ...fields(key) })))
 const queryEach = (client: RingMQ, topic: string) =>
-  Promise.all(keys.map(idempotencyKey => client.delayedProducer().query({ topic, idempotencyKey })))
+  Promise.all(keys.map(delayName => client.delayedProducer().queryNamed({ topic, delayName })))
 const pendingIn = async (client: RingMQ, topic: string) => (await client.delayedProducer().stats({ topic })).pending
 const pinOf = async (topic: string, by = admin) => (await by.getTopicInfo(topic)).config[keyPartitionsSetting]
 
 t.test('duplicates, replace, release and cancel find their messages, whoever adds partitions', async t => {
   const topic = 'orders'
   await admin.createTopic({ name: topic, partitions: 2 })
-  await sendEach(connect(t, broker), topic, idempotencyKey => ({ idempotencyKey }))
+  await sendEach(connect(t, broker), topic, delayName => ({ delayName }))
 
   const kafka = new kafkajs.Kafka({ brokers: [broker.address], logLevel: kafkajs.logLevel.NOTHING }).admin()
   await kafka.createPartitions({ topicPartitions: [{ topic, count: 3 }], validateOnly: true })
@@ -45,12 +45,12 @@ t.test('duplicates, replace, release and cancel find their messages, whoever add
 
   const client = connect(t, broker)
   for (const partitioner of ['key', 'round-robin', 'random', () => 4] as const) {
-    const sends = keys.map(idempotencyKey =>
-      client.producer({ partitioner }).send({ topic, value: '', delay: 0, idempotencyKey }).catch(({ code }) => code)
+    const sends = keys.map(delayName =>
+      client.producer({ partitioner }).send({ topic, value: '', delay: 0, delayName }).catch(({ code }) => code)
     )
     t.strictSame(await Promise.all(sends), keys.map(() => 'DUPLICATE_RESOURCE'))
   }
-  await sendEach(client, topic, idempotencyKey => ({ idempotencyKey, replace: true, hold: '1h' }))
+  await sendEach(client, topic, delayName => ({ delayName, replace: true, hold: '1h' }))
   t.match(await queryEach(client, topic), keys.map(() => ({ state: 'held' })))
   t.equal(await pendingIn(client, topic), keys.length)
   await sendEach(client, topic, release => ({ release, delay: 0 }))
@@ -61,7 +61,7 @@ t.test('duplicates, replace, release and cancel find their messages, whoever add
     (await sendEach(client, topic, fields)).some(({ partition }) => partition >= 2)
   t.ok(await spread(key => ({ key })), 'ordinary keys use the new partitions')
   await runHere(t, ['topic', 'alter', topic, '--set', `${keyPartitionsSetting}=`, '--broker', broker.address])
-  t.ok(await spread(idempotencyKey => ({ idempotencyKey })), 'a running producer follows the removal of the pin')
+  t.ok(await spread(delayName => ({ delayName })), 'a running producer follows the removal of the pin')
 })
 
 t.test('without waiting keys nothing is pinned, and clients with the old metadata follow in order', async t => {
@@ -77,7 +77,7 @@ t.test('without waiting keys nothing is pinned, and clients with the old metadat
   for (const revision of numbers(30, 10)) {
     value.write(revision)
     sends.push(
-      sendEach(sender, topic, idempotencyKey => ({ idempotencyKey, replace: true, value, headers: { revision } }))
+      sendEach(sender, topic, delayName => ({ delayName, replace: true, value, headers: { revision } }))
     )
     value.fill(0)
     await new Promise(resolve => setImmediate(resolve))
@@ -93,11 +93,11 @@ t.test('without waiting keys nothing is pinned, and clients with the old metadat
   t.equal(await pendingIn(asker, topic), 3 * keys.length)
 })
 
-t.test('a cancel by key also finds the messages of a client that ignores the pin', async t => {
+t.test('a cancel by name also finds the messages of a client that ignores the pin', async t => {
   const [topic, client] = ['mixed', connect(t, broker)]
   await admin.createTopic({ name: topic, partitions: 4, config: { [keyPartitionsSetting]: '2' } })
   await sendEach(client, topic, key => ({ key, headers: { 'ringmq-delay-id': key } }))
-  await Promise.all(keys.map(idempotencyKey => client.delayedProducer().cancel({ topic, idempotencyKey })))
+  await Promise.all(keys.map(delayName => client.delayedProducer().cancelNamed({ topic, delayName })))
   t.equal(await pendingIn(client, topic), 0)
 })
 
@@ -129,7 +129,7 @@ t.test('a producer needs no right to read the setting', async t => {
     resourceName: topic
   }])
   await using shop = new RingMQ({ brokers, ...folder.login('shop', password) })
-  t.match(await sendEach(shop, topic, idempotencyKey => ({ idempotencyKey })), keys.map(() => ({ partition: 0 })))
+  t.match(await sendEach(shop, topic, delayName => ({ delayName })), keys.map(() => ({ partition: 0 })))
 })
 
 t.test('leaders on other brokers are asked, and one that is down may have keys', { timeout: 120_000 }, async t => {

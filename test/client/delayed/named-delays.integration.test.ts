@@ -123,30 +123,15 @@ t.test('cancelDelayed reaches any partition and any topic', async t => {
 t.test('cancel and release act without a delay, and leave their message as it was', async t => {
   const topic = await create('released')
   const plain = partitionsOf(await sendEach(topic, () => ({})))
-  t.capture(process, 'emitWarning')
-  for (const placed of [(key: string) => ({ partitionBy: key }), () => ({})]) {
-    await sendEach(topic, key => ({ ...placed(key), delay: '1h', hold: '1h', idempotencyKey: `n${key}` }))
+  for (const placed of [{}, { key: null }, { key: 'other' }]) {
+    await sendEach(topic, key => ({ ...placed, delay: '1h', hold: '1h', delayName: `n${key}` }))
     t.strictSame(matches(await sendEach(topic, key => ({ release: `n${key}` }))), all(true))
-    t.match(await delayed.query({ topic, idempotencyKey: 'n3' }), { state: 'waiting' })
+    t.match(await delayed.queryNamed({ topic, delayName: 'n3' }), { state: 'waiting' })
     const sent = await sendEach(topic, key => ({ cancel: `n${key}`, value: null }))
     t.strictSame([matches(sent), partitionsOf(sent), await pendingIn(topic)], [all(true), plain, 0])
     const { partition, offset } = sent[0]!
     t.match((await client.reader({ topic }).fetch({ partition, offset })).messages[0], { offset, value: null })
   }
-})
-
-t.test('partitionBy says whose message is cancelled', async t => {
-  const topic = await create('owners')
-  const [anna, bob] = await producer.sendBatch(
-    ['anna', 'bob'].map(key => ({ topic, key, partitionBy: key, value: '', delay: '1h', idempotencyKey: 'remind' }))
-  )
-  t.match(await producer.send({ topic, key: 'bob', value: '', cancel: 'remind', partitionBy: 'anna' }), {
-    matched: true
-  })
-  t.match(
-    [await delayed.query(anna!.id!), await delayed.query(bob!.id!)],
-    [{ state: 'cancelled' }, { state: 'waiting' }]
-  )
 })
 
 t.test('a producer with outdated metadata cannot leave a second message under a name', async t => {
@@ -227,7 +212,7 @@ t.test('matched is true exactly if the message never arrives, also when it is ju
       await producer.send({ topic, key, value: 'expired', delay: index % 30, delayName: key })
       const condition = index % 2 === 0
         ? { cancelDelayed: { topic, delayName: key } }
-        : { cancel: key, delay: 0, partitionBy: key }
+        : { cancel: key, delay: 0 }
       return (await producer.send({ topic, key, value: 'paid', ...condition })).matched
     })
   )
@@ -259,21 +244,14 @@ t.test('replace says whether it has replaced, and everything follows added parti
   t.strictSame(matches(await sendEach(topic, key => ({ cancelDelayed: named(topic, key) }), last)), all(true))
 })
 
-t.test('an idempotency key finds a message anywhere, but changes one only in its own partition', async t => {
+t.test('a name finds and changes its messages in any partition', async t => {
   const topic = await create('lookups')
   const home = (await producer.send({ topic, value: '', delay: 0, delayName: 'a name' })).partition
   const [first, second] = [(home + 1) % 12, (home + 2) % 12].sort((a, b) => a - b) as [number, number]
   await producer.send({ topic, partition: first, value: 'elsewhere', delay: '1h', delayName: 'a name' })
-  const byKey = { topic, idempotencyKey: 'a name' }
-  t.match(await delayed.query(byKey), { state: 'waiting', partition: first, value: Buffer.from('elsewhere') })
-  t.match(await delayed.cancel(byKey), { state: 'unknown', foundIn: [first] })
-  t.match(await delayed.query({ ...byKey, partitionBy: 'a name' }), { state: 'unknown', foundIn: undefined })
 
   const run = (...args: string[]) => runHere(t, ['delay', ...args, '--topic', topic, '--broker', broker.address])
-  t.match(await run('query', '--idempotency-key', 'a name'), { code: 0, stdout: /is due at/ })
-  t.match(await run('cancel', '--idempotency-key', 'a name'), {
-    stderr: new RegExp(`waits in partition ${first},.* --delay-name`)
-  })
+  t.match(await run('query', '--delay-name', 'a name'), { code: 0, stdout: /is due at/ })
   const request = async (method: string, path: string) => {
     const response = await fetch(`http://${broker.address}/api/v1/topics/${topic}/delayed${path}`, { method })
     return { status: response.status, ...await response.json() as object }
@@ -359,7 +337,7 @@ t.test('mistakes are refused before anything is sent', async t => {
     const [fields, text] of [
       [{ delayName: 'x' }, /delayName needs a delay/],
       [{ delayName: '', delay: 1 }, /delayName/],
-      [{ delayName: 'x', idempotencyKey: 'y', delay: 1 }, /not both/],
+      [{ cancel: '' }, /^cancel: /],
       [{ cancelDelayed: 'x' }, /topic: 'orders', delayName/],
       [{ cancelDelayed: { topic: 'payments', idempotencyKey: 'x' } }, /cancelDelayed.delayName/],
       [{ cancelDelayed: named('payments', '1'), delay: 1 }, /without a delay/]

@@ -51,7 +51,7 @@ t.test('each message of the producer is reported once, with its outcome', async 
   const client = connect(t, broker.address)
   const outcomes: DelayedOutcome[] = []
   const delayed = client.delayedProducer({ onOutcome: outcome => outcomes.push(outcome) })
-  const first = await delayed.produceDelayedAfter(message, '40d', { idempotencyKey: 'order-17' })
+  const first = await delayed.produceDelayedAfter(message, '40d', { delayName: 'order-17' })
   const second = await delayed.produceDelayedAfter(message, '40d')
   await client.delayedProducer().produceDelayedAfter(message, '1d')
   await connect(t, broker.address).delayedProducer().cancel(second.id)
@@ -78,10 +78,10 @@ t.test('replaced, expired and released messages are reported as such', async t =
   const states = new Map<string, string>()
   const delayed = connect(t, broker.address).delayedProducer({ onOutcome: ({ id, state }) => states.set(id, state) })
   const sent = [
-    await delayed.produceDelayedAfter(message, '1h', { idempotencyKey: 'debounced', replace: true }),
-    await delayed.produceDelayedAfter(message, '1h', { idempotencyKey: 'debounced', replace: true }),
-    await delayed.produceDelayedAfter(message, 0, { idempotencyKey: 'forgotten', hold: '1h' }),
-    await delayed.produceDelayedAfter(message, 0, { idempotencyKey: 'released', hold: '1h' })
+    await delayed.produceDelayedAfter(message, '1h', { delayName: 'debounced', replace: true }),
+    await delayed.produceDelayedAfter(message, '1h', { delayName: 'debounced', replace: true }),
+    await delayed.produceDelayedAfter(message, 0, { delayName: 'forgotten', hold: '1h' }),
+    await delayed.produceDelayedAfter(message, 0, { delayName: 'released', hold: '1h' })
   ]
   await delayed.release(sent[3]!.id)
   await until(() => states.size === 2)

@@ -59,7 +59,7 @@ t.test('partitionBy gets the values before their serializer, and its text is has
       await first,
       ...await producer.sendBatch([message, { ...message, delay: '1h' }]),
       await producer.transaction(tx => tx.send(message)),
-      await producer.send({ ...message, delay: '1h', idempotencyKey: `expiry-${customer}` }),
+      await producer.send({ ...message, delay: '1h', delayName: `expiry-${customer}` }),
       await producer.send({ ...message, delay: 0, cancel: `expiry-${customer}` })
     ]
     const { partition } = await client.producer().send({ topic, key: customer, value: '' })

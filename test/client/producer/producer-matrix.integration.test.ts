@@ -71,7 +71,7 @@ const subjects: Readonly<Record<string, Subject>> = {
   },
   delayedQuery: {
     call: (client, topic, ownId, signal) =>
-      client.delayedProducer().query({ topic, idempotencyKey: ownId }, { signal }),
+      client.delayedProducer().queryNamed({ topic, delayName: ownId }, { signal }),
     effects: null,
     outstanding: 'TIMEOUT',
     takesSignal: true

@@ -56,7 +56,7 @@ export const atOnce: Checks<Handles> = {
 
   async 'delayed messages are found by their own ids' (t, { sdk, prefix, handles }) {
     const [delayed, topic] = [sdk.delayedProducer(), `${prefix}-reminders`]
-    t.match(await delayed.query({ topic, idempotencyKey: 'own-far' }), { id: handles.pending['far'], state: 'waiting' })
+    t.match(await delayed.queryNamed({ topic, delayName: 'own-far' }), { id: handles.pending['far'], state: 'waiting' })
     const listed = await Array.fromAsync(delayed.list({ topic }), ({ ownId }) => ownId)
     t.same(listed.sort(), ['own-far', 'own-rescheduled', 'own-waiting'])
   },

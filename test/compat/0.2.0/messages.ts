@@ -51,8 +51,10 @@ async function storeConditions (clients: Clients, prefix: Prefix): Promise<void>
     [letter, '1d', { name: 'letter', replace: true }]
   ] as const
   for (const [value, delay, { name, ...options }] of messages) {
-    const conditions = { ...keyOption(clients.sdk, name), ...options, partitionBy: 'anna' }
-    await clients.sdk.delayedProducer().produceDelayedAfter({ topic, value }, delay, conditions)
+    const conditions = { ...keyOption(clients.sdk, name), ...options }
+    // Before 0.7.0, only `partitionBy` kept a chain together.
+    if ('ownId' in conditions) Object.assign(conditions, { partitionBy: 'anna' })
+    await clients.sdk.delayedProducer().produceDelayedAfter({ topic, partition: 0, value }, delay, conditions)
   }
 }
 
@@ -95,10 +97,10 @@ export const messagesAtOnce: Checks<MessageHandles> = {
 
   async 'messages keep their conditions, and a held one is released' (t, { sdk, prefix }) {
     const [delayed, topic] = [sdk.delayedProducer(), `${prefix}-chains`]
-    t.hasStrict(await delayed.query({ topic, idempotencyKey: 'reminder' }), { state: 'held', priority: 3, afterReleaseMs: 1 })
-    t.hasStrict(await delayed.query({ topic, idempotencyKey: 'welcome' }), { state: 'waiting', releases: 'reminder' })
-    t.hasStrict(await delayed.query({ topic, idempotencyKey: 'paid' }), { state: 'waiting', cancels: 'unpaid' })
-    await delayed.release({ topic, idempotencyKey: 'held' })
+    t.hasStrict(await delayed.queryNamed({ topic, delayName: 'reminder' }), { state: 'held', priority: 3, afterReleaseMs: 1 })
+    t.hasStrict(await delayed.queryNamed({ topic, delayName: 'welcome' }), { state: 'waiting', releases: 'reminder' })
+    t.hasStrict(await delayed.queryNamed({ topic, delayName: 'paid' }), { state: 'waiting', cancels: 'unpaid' })
+    await delayed.releaseNamed({ topic, delayName: 'held' })
     await arrive(t, sdk, topic, ['held'])
   },
 

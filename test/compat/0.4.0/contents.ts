@@ -22,7 +22,8 @@ const reminders = ['anna', 'ben', 'cleo', 'dan', 'eva', 'finn']
 /** The topic gets more partitions while its keyed messages wait, so it pins the old count. */
 async function storePinnedKeys (clients: Clients, prefix: Prefix): Promise<void> {
   const topic = await createTopic(clients, `${prefix}-pinned`)
-  await clients.sdk.producer().sendBatch(reminders.map(value => ({ topic, value, idempotencyKey: value, delay: '1d' })))
+  const name = 'queryNamed' in clients.sdk.delayedProducer() ? 'delayName' : 'idempotencyKey'
+  await clients.sdk.producer().sendBatch(reminders.map(value => ({ topic, value, [name]: value, delay: '1d' })))
   await clients.sdk.admin().addPartitions(topic, 3)
 }
 
@@ -58,8 +59,8 @@ export const restored: Checks<Handles> = {
   },
 
   async 'keys find their delayed messages in the pinned partition' (t, { sdk, prefix }) {
-    for (const idempotencyKey of reminders.slice(1)) {
-      const cancelled = await sdk.delayedProducer().cancel({ topic: `${prefix}-pinned`, idempotencyKey })
+    for (const delayName of reminders.slice(1)) {
+      const cancelled = await sdk.delayedProducer().cancelNamed({ topic: `${prefix}-pinned`, delayName })
       t.hasStrict(cancelled, { state: 'cancelled', partition: 0 })
     }
   }

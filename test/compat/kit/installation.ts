@@ -41,9 +41,9 @@ export interface Installation {
   connect(version?: Package): Promise<Clients>
 }
 
-/** The option that gives a delayed message its idempotency key. Each release before 0.7.0 knows it as `ownId`. */
+/** The option that gives a delayed message its name. Each release before 0.7.0 knows it as `ownId`. */
 export const keyOption = (sdk: client.RingMQ, key: string): client.DelayOptions =>
-  ({ ['queryNamed' in sdk.delayedProducer() ? 'idempotencyKey' : 'ownId']: key })
+  ({ ['queryNamed' in sdk.delayedProducer() ? 'delayName' : 'ownId']: key })
 
 export const importPackage = async (root: string): Promise<Package> =>
   ({ client: await import(`${root}/src/index.ts`), library: await import(`${root}/src/jobs/index.ts`) })

@@ -368,11 +368,11 @@ t.test('a truncation refuses a recent time in place of an offset', async t => {
 t.test('a held message is replaced and released, and releases the next of its chain', async t => {
   await ok('POST /topics', { name: 'chain', partitions: 3 })
   const messages = [
-    { value: 'old', delayName: 'a', hold: '1h', release: 'b', partitionBy: 'order' },
-    { value: 'last', delayName: 'b', hold: '1h', delay: '1d', priority: 5, partitionBy: 'order' }
+    { value: 'old', delayName: 'a', hold: '1h', release: 'b', key: 'order' },
+    { value: 'last', delayName: 'b', hold: '1h', delay: '1d', priority: 5, key: 'order' }
   ]
   const [old, last] = (await ok('POST /topics/chain/messages/batch', { messages })).results.map(({ id }: any) => id)
-  await ok('POST /topics/chain/messages?delayName=a&replace=true&hold=1h&release=b&partitionBy=order', 'new')
+  await ok('POST /topics/chain/messages?delayName=a&replace=true&hold=1h&release=b&key=order', 'new')
   t.match(await ok(`GET /topics/chain/delayed/${old}`), { state: 'replaced' })
   t.match((await ok('GET /topics/chain/delayed')).items, [
     { state: 'held', delayName: 'b', priority: 5, afterReleaseMs: 86_400_000 },
@@ -381,7 +381,7 @@ t.test('a held message is replaced and released, and releases the next of its ch
   t.equal((await api(`POST /topics/chain/delayed/${old}/release`)).status, 409)
   t.match(await ok('POST /topics/chain/delayed/name:a/release'), { state: 'waiting' })
   await until(async () => (await ok(`GET /topics/chain/delayed/${last}`)).state === 'waiting')
-  for (const query of ['priority=1', 'hold=1h', 'cancel=a&partition=0', 'delayName=a&release=b&cancel=c']) {
+  for (const query of ['priority=1', 'hold=1h', 'delayName=a&cancel=b', 'delayName=a&release=b&cancel=c']) {
     t.equal((await api(`POST /topics/chain/messages?${query}`, 'x')).status, 400, query)
   }
 })

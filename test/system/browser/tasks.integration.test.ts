@@ -134,7 +134,7 @@ const tasks: Record<string, Task> = {
 
   async 'releases a held message' (t, { tab, client }) {
     const delayed = client.delayedProducer()
-    const conditions = { idempotencyKey: hostile('order'), hold: '1h', priority: 7 } as const
+    const conditions = { delayName: hostile('order'), hold: '1h', priority: 7 } as const
     const { id } = await delayed.produceDelayedAfter({ topic: 'reminders', value: 'ship' }, '3d', conditions)
     await tab.go('Delayed', 'reminders', id)
     const drawer = tab.page.getByRole('dialog')

@@ -201,9 +201,9 @@ const message: ProduceMessage = { topic: 'orders', value: 'x', headers: { source
 await delayed.produceDelayed({ ...message, headers: { via: ['a', 'b'] } }, 1)
 const levels: readonly DelayLevel[] = [1, 18, '5s', '2h']
 export const ids: Array<{ id: string }> = await Promise.all(levels.map(level => delayed.produceDelayed(message, level)))
-await delayed.produceDelayedAfter(message, '90s', { idempotencyKey: 'order-1', signal: AbortSignal.timeout(1000) })
+await delayed.produceDelayedAfter(message, '90s', { delayName: 'order-1', signal: AbortSignal.timeout(1000) })
 for await (const { id, due } of delayed.list({ topic: 'orders', from: new Date() })) console.log(id, due?.toISOString())
-export const state: DelayedMessage['state'] = (await delayed.query({ topic: 'orders', idempotencyKey: 'order-1' })).state
+export const state: DelayedMessage['state'] = (await delayed.queryNamed({ topic: 'orders', delayName: 'order-1' })).state
 export const codeOf = (error: unknown): string => error instanceof RingMQError ? error.code : ''
 // @ts-expect-error: no such level
 await delayed.produceDelayed(message, 19)

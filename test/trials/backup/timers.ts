@@ -43,7 +43,7 @@ export function renewals (): Workload {
     },
     async step ({ client }, step) {
       const value = String(step)
-      await client.producer().send({ topic: name, value, idempotencyKey: value, delay: '30d' }).catch(error => {
+      await client.producer().send({ topic: name, value, delayName: value, delay: '30d' }).catch(error => {
         if (!(error instanceof RingMQError && error.code === 'DUPLICATE_RESOURCE')) throw error
       })
       const { offset } = await client.producer().send({ topic: name, value: 'deleted soon' })
@@ -57,7 +57,7 @@ export function renewals (): Workload {
       assert.ok(start >= logStarts[history.acknowledged - 1]!, `deleted records have returned from offset ${start}`)
       const due = [...new Set([0, steps.length >> 1, steps.length - 1])]
       for (const step of due) {
-        await client.delayedProducer().reschedule({ topic: name, idempotencyKey: String(step) }, new Date())
+        await client.delayedProducer().rescheduleNamed({ topic: name, delayName: String(step) }, new Date())
       }
       const left = steps.length - due.length
       await until(async () => (await waitingIn(restored, name)).length === left, 'rescheduled messages are delivered')

@@ -27,7 +27,7 @@ t.test('one clock is a month ahead: nothing goes or comes early, and its broker 
   await site.shift(index, -monthMs)
   await cluster.start(index)
   await until(async () => (await site.clockAlerts()).some(summary => summary.includes('30 days behind')))
-  const reminder = { topic: 'later', idempotencyKey: 'moved' }
+  const reminder = { topic: 'later', delayName: 'moved' }
   await site.client.producer().send({ ...reminder, value: 'reminder', delay: '3d' })
   const moved = await fetch(`http://${cluster.addresses[index]}/api/v1/topics/later/delayed/name:moved`, {
     method: 'PATCH',
@@ -35,7 +35,11 @@ t.test('one clock is a month ahead: nothing goes or comes early, and its broker 
     body: '{"delay":"1d"}'
   })
   t.equal(moved.status, 200, await moved.text())
-  t.match(await site.client.delayedProducer().query(reminder), { state: 'waiting' }, 'its console has the right date')
+  t.match(
+    await site.client.delayedProducer().queryNamed(reminder),
+    { state: 'waiting' },
+    'its console has the right date'
+  )
   await site.shift(index, 0)
   await until(async () => (await site.clockAlerts()).length === 0)
   await site.assertUntouched()

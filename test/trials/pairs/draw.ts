@@ -105,12 +105,11 @@ export function drawProgram (seed: number, without: readonly string[] = []): Pro
       value: uses('dedup', 0.6) && pick('lamp', 'sofa'),
       partition: uses('partition', 0.25) && 0,
       delay: hasDelay && (isSignal ? pick(0, 0, 0, 2300) : pick(0, 700, 6700, 12_500)),
-      idempotencyKey: hasName && name(),
+      [hasDelay && via === false ? 'delayName' : 'idempotencyKey']: hasName && name(),
       replace: hasDelay && (hasName || uses('conflict', 0.1)) && chance(0.25),
       hold,
       cancel,
       release,
-      partitionBy: (hasDelay || uses('conflict', 0.1)) && seed % 3 === 0 && (key ?? 'anna'),
       reactions: chance(0.4) && times(pick(1, 1, 2, 4), drawReaction)
     })
   }
@@ -126,12 +125,7 @@ export function drawProgram (seed: number, without: readonly string[] = []): Pro
       const messages = times(3, () => made<Message>({ ...drawMessage(), topic, reactions: undefined }))
       return { do: 'crowd', customers: 8, messages: messages.filter(({ via }) => via !== 'transaction') }
     }
-    const cancel = (): Step => ({
-      do: 'cancel',
-      topic,
-      idempotencyKey: name(),
-      ...seed % 3 === 0 && { partitionBy: 'anna' }
-    })
+    const cancel = (): Step => ({ do: 'cancel', topic, delayName: name() })
     const around = (first: Step, last: Step): Step[] => [
       first,
       ...times(depth === 0 ? below(5) : 0, () => drawSteps(1)).flat(),

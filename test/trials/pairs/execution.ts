@@ -112,9 +112,9 @@ export class Execution {
         }))
       case 'cancel': {
         if (topic === undefined) return
-        const [{ idempotencyKey, partitionBy }, beganMs] = [step, host.nowMs]
-        const { state } = await this.#shop.delayedProducer().cancel({ topic: topic.name, idempotencyKey, partitionBy })
-        return topic.calls.push({ is: 'cancel', idempotencyKey, partitionBy, state, beganMs, endedMs: host.nowMs })
+        const [{ delayName }, beganMs] = [step, host.nowMs]
+        const { state } = await this.#shop.delayedProducer().cancelNamed({ topic: topic.name, delayName })
+        return topic.calls.push({ is: 'cancel', delayName, state, beganMs, endedMs: host.nowMs })
       }
       case 'commit': {
         const error = await this.#open?.end(true)
@@ -286,7 +286,7 @@ export class Execution {
 }
 
 function ofCustomer (message: Message, customer: number): Message {
-  const names = ['key', 'value', 'idempotencyKey', 'cancel', 'release', 'partitionBy'] as const
+  const names = ['key', 'value', 'delayName', 'idempotencyKey', 'cancel', 'release'] as const
   const own = names.filter(name => name in message).map(name => [name, `${message[name]}-${customer}`])
   return { ...message, ...Object.fromEntries(own) }
 }

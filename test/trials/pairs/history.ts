@@ -42,8 +42,7 @@ export interface Send extends Span {
 
 export interface Cancel extends Span {
   readonly is: 'cancel'
-  readonly idempotencyKey: string
-  readonly partitionBy: string | undefined
+  readonly delayName: string
   readonly state: string
 }
 

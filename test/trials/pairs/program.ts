@@ -24,12 +24,12 @@ export interface Message {
   readonly value?: string
   readonly partition?: number
   readonly delay?: number
+  readonly delayName?: string
   readonly idempotencyKey?: string
   readonly replace?: boolean
   readonly hold?: number
   readonly cancel?: string
   readonly release?: string
-  readonly partitionBy?: string
   /** What each group's handler does at its first calls for this message. Later calls succeed. */
   readonly reactions?: readonly Reaction[]
 }
@@ -59,7 +59,7 @@ export type Step =
   { readonly do: 'send' } & Message |
   /** Many customers overlap. Each awaits these sends in turn, with keys, names and values of its own. */
   { readonly do: 'crowd', readonly customers: number, readonly messages: readonly Message[] } |
-  { readonly do: 'cancel', readonly topic: TopicName, readonly idempotencyKey: string, readonly partitionBy?: string } |
+  { readonly do: 'cancel', readonly topic: TopicName, readonly delayName: string } |
   { readonly do: 'commit' | 'abort' } |
   { readonly do: 'sleep', readonly ms: number } |
   { readonly do: 'grow' | 'delete', readonly topic: TopicName } |

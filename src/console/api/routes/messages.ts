@@ -1,12 +1,7 @@
 /** The routes that produce, search, follow and export messages. */
 import type { RawMessage } from '../../../client/arguments.ts'
 import type { Isolation } from '../../../client/cluster/isolation.ts'
-import {
-  conditionNames,
-  conditionsProblem,
-  type DelayConditions,
-  partitionChoosers
-} from '../../../client/delayed/delay-conditions.ts'
+import { conditionNames, checkedDelay, type DelayConditions } from '../../../client/delayed/delay-conditions.ts'
 import type { SentMessage } from '../../../client/producer/message-to-send.ts'
 import { systemClock } from '../../../base/clock.ts'
 import { keyWarning, type NewKey, notCompared } from '../../schemas/stored-keys.ts'
@@ -107,16 +102,13 @@ type Sending = Omit<schemas.NewMessage, 'key' | 'value' | 'headers' | 'schemaIdI
 function prepare ({ client }: RouteContext, content: RawMessage, sending: Sending): () => Promise<schemas.Sent> {
   const { partition, timestamp, delay: givenDelay, at, messageGroup, cancelDelayed, cancelDelayedIn, ...rest } = sending
   const conditions: DelayConditions = rest
-  const { delayName, hold, cancel, release } = conditions
+  const { hold, cancel, release } = conditions
   const needsNoTime = (hold ?? cancel ?? release) !== undefined && at === undefined
   const delay = givenDelay ?? (needsNoTime ? 0 : undefined)
   const isDelayed = delay !== undefined || at !== undefined
-  const chooser = partitionChoosers.find(name =>
-    conditions[name] !== undefined && (!delayName || name === 'partitionBy')
-  )
-  const choices = Object.entries({ partition, ...chooser && { [chooser]: chooser }, messageGroup })
-    .filter(([, value]) => value !== undefined)
-  if (choices.length > 1) throw invalid(`${choices[0]![0]} and ${choices[1]![0]} both choose the partition; use one`)
+  if (partition !== undefined && messageGroup !== undefined) {
+    throw invalid('partition and messageGroup both choose the partition; use one')
+  }
   if (delay !== undefined && at !== undefined) throw invalid('delay and at exclude each other')
   const option = conditionNames.find(name => conditions[name] !== undefined && conditions[name] !== false)
   if (option !== undefined && !isDelayed) throw invalid(`${option} needs delay or at`)
@@ -124,9 +116,13 @@ function prepare ({ client }: RouteContext, content: RawMessage, sending: Sendin
   if (cancelDelayed === undefined ? cancelDelayedIn !== undefined : isDelayed || messageGroup !== undefined) {
     throw invalid('cancelDelayedIn needs cancelDelayed, and that needs a message without a delay or messageGroup')
   }
-  const problem = conditionsProblem(conditions, at !== undefined)
-  if (problem !== undefined) throw invalid(problem.message)
   const message = { ...content, partition, timestamp }
+  checkedDelay(
+    message,
+    { header: at === undefined ? 'ringmq-delay-ms' : 'ringmq-deliver-at', value: 0 },
+    conditions,
+    'key'
+  )
   return async () => {
     if (messageGroup !== undefined) {
       const delayMs = at === undefined ? delay : Math.max(0, at - systemClock.wallMs())

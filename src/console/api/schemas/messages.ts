@@ -47,9 +47,6 @@ const sending = {
   ),
   release: v.optional(doc(boundedBytes(255), 'Like `cancel`, but releases a held message.')),
   priority: v.optional(doc(int32(), 'Among due messages, the smallest goes first. The default is 1024.')),
-  partitionBy: v.optional(
-    doc(boundedBytes(255), 'Chooses the partition in place of the key or name; the same for a whole chain.')
-  ),
   messageGroup: v.optional(doc(text(1), 'Messages of one group stay in order.'))
 }
 

@@ -1,7 +1,7 @@
 /** What the manual says of options that meet: which ones have an effect, and which are refused or warned of by name. */
 import type { Group, Message } from '../program.ts'
 
-const conditions = ['replace', 'hold', 'cancel', 'release', 'partitionBy'] as const
+const conditions = ['replace', 'hold', 'cancel', 'release'] as const
 
 /** The fields of a message that have no effect. The SDK must warn of each. */
 export function ignoredFields (message: Message): Array<keyof Message> {
@@ -15,7 +15,7 @@ export function ignoredFields (message: Message): Array<keyof Message> {
 
 function actsWithoutDelay ({ cancel, release }: Message, name: keyof Message): boolean {
   const signal = cancel !== undefined ? 'cancel' : release !== undefined ? 'release' : undefined
-  return signal !== undefined && (name === signal || name === 'partitionBy')
+  return name === signal
 }
 
 export function effective (message: Message): Message {
@@ -23,20 +23,16 @@ export function effective (message: Message): Message {
   return Object.fromEntries(Object.entries(message).filter(([name]) => !ignored.includes(name))) as Message
 }
 
-/** The text that selects the partition of a delayed message in place of its key. */
-export const chooserOf = ({ delay, partitionBy, idempotencyKey, cancel, release }: Message): string | undefined =>
-  delay === undefined ? undefined : partitionBy ?? idempotencyKey ?? cancel ?? release
-
 /** Returns the option that the refusal of a message must name, or undefined if its options fit together. */
 export function refusedField (
-  { delay, idempotencyKey, replace, hold, cancel, release, partitionBy }: Message
+  { key, partition, delay, delayName, replace, hold, cancel, release }: Message
 ): string | undefined {
   if (delay === undefined) return undefined
-  if (idempotencyKey === undefined && replace === true) return 'replace'
-  if (idempotencyKey === undefined && hold !== undefined) return 'hold'
+  if (delayName === undefined && replace === true) return 'replace'
+  if (delayName === undefined && hold !== undefined) return 'hold'
   if (cancel !== undefined && release !== undefined) return 'release'
-  const namesAnother = idempotencyKey !== undefined && (cancel ?? release ?? idempotencyKey) !== idempotencyKey
-  return namesAnother && partitionBy === undefined ? 'partitionBy' : undefined
+  const namesAnother = delayName !== undefined && (cancel ?? release ?? delayName) !== delayName
+  return namesAnother && (key ?? partition) === undefined ? 'key' : undefined
 }
 
 /** Returns the options of which the refusal of a consumer must name one. It is empty if they fit together. */

@@ -5,7 +5,7 @@
 import { keyPartition } from '../../../../src/base/encoding/murmur2.ts'
 import type { Cancel, Finding, Send, Topic } from '../history.ts'
 import type { Message } from '../program.ts'
-import { chooserOf, effective, ignoredFields, names, refusedField } from './options.ts'
+import { effective, ignoredFields, names, refusedField } from './options.ts'
 
 /** The model does not know the order of a delivery and another event that are closer than this. */
 const raceMs = 100
@@ -45,7 +45,7 @@ export class TopicModel {
 
   #send (send: Send): void {
     const message = effective(send.message)
-    const { delay, hold, idempotencyKey, replace } = message
+    const { delay, hold, delayName, replace, cancel, release } = message
     const refused = refusedField(message)
     if (refused !== undefined) return this.#expectError(send, 'INVALID_ARGUMENT', refused)
     if (send.transaction !== undefined && delay !== undefined && this.#topic.settings.hasDelayHeaders !== true) {
@@ -64,10 +64,13 @@ export class TopicModel {
       dueMs: Math.max(send.endedMs + waitMs, awaited?.endedMs ?? 0)
     }
     this.#touch(this.#subjectsOf(one), send.beganMs, send.endedMs, false)
-    const namesake = delay === undefined ? undefined : this.#waiting(idempotencyKey, one)
+    const namesake = this.#named(delayName).find(other => other.send.partition === send.partition)
     if (send.error?.code === 'DUPLICATE_RESOURCE' && replace !== true) {
       // A refused send has no partition, so the model cannot tell whether another text selects the same one.
-      if (this.#hasRaced || this.#pending.some(other => other.message.idempotencyKey === idempotencyKey)) return
+      if (this.#hasRaced || this.#named(delayName).length > 0) return
+    }
+    if (send.error?.message.includes('would miss') && (this.#hasRaced || this.#named(cancel ?? release).length > 0)) {
+      return
     }
     // The first sends to a topic that was created again may still be meant for the old one.
     if (this.#topic.former !== undefined && /deleted.* (created again|recreated)/.test(send.error?.message ?? '')) {
@@ -76,7 +79,8 @@ export class TopicModel {
     if (send.error !== undefined) return this.#find('SendSucceeds', send, `has failed: ${send.error.message}`)
     if (namesake !== undefined && replace === true) namesake.fate = 'removed'
     else if (namesake !== undefined && !this.#hasRaced) this.#expectError(send, 'DUPLICATE_RESOURCE', '')
-    this.#checkPartition(one)
+    // In a grown topic, a message goes where its name waits.
+    if (namesake === undefined && !(this.#hasRaced && delayName !== undefined)) this.#checkPartition(one)
     this.#accepted.push(one)
     if (send.transaction?.isCommitted === false) one.fate = isAtOnce(one) ? 'unknown' : 'removed'
     else if (delay === undefined && this.#isDuplicate(one)) {
@@ -85,26 +89,20 @@ export class TopicModel {
     } else if (isAtOnce(one)) this.#deliver(one)
   }
 
-  #cancel ({ idempotencyKey, partitionBy, state, beganMs, endedMs }: Cancel): void {
-    this.#touch([idempotencyKey], beganMs, endedMs, false)
-    const namesakes = this.#pending.filter(({ message }) => message.idempotencyKey === idempotencyKey)
-    const target = namesakes.find(({ message }) => chooserOf(message) === (partitionBy ?? idempotencyKey))
-    if (target !== undefined) target.fate = 'removed'
-    else if (namesakes.length > 0 && state === 'cancelled') this.#hasRaced = true
-    if (this.#hasRaced || (state === 'cancelled') === (target !== undefined)) return
-    this.findings.push({ rule: 'CancelFinds', text: `cancelling ${idempotencyKey} has returned the state ${state}` })
+  #cancel ({ delayName, state, beganMs, endedMs }: Cancel): void {
+    this.#touch([delayName], beganMs, endedMs, false)
+    const targets = this.#named(delayName)
+    for (const target of targets) target.fate = 'removed'
+    if (this.#hasRaced || (state === 'cancelled') === (targets.length > 0)) return
+    this.findings.push({ rule: 'CancelFinds', text: `cancelling ${delayName} has returned the state ${state}` })
   }
 
   get #pending (): Accepted[] {
     return this.#accepted.filter(({ fate }) => fate === 'waiting' || fate === 'held')
   }
 
-  /** A name is found in the same partition, and the same text selects that partition even after the topic has grown. */
-  #waiting (name: string | undefined, { send, message }: Accepted): Accepted | undefined {
-    return this.#pending.find(other =>
-      name !== undefined && other.message.idempotencyKey === name &&
-      (other.send.partition === send.partition || chooserOf(other.message) === chooserOf(message))
-    )
+  #named (name: string | undefined): Accepted[] {
+    return this.#pending.filter(({ message }) => name !== undefined && message.delayName === name)
   }
 
   #passTime (untilMs: number): void {
@@ -127,21 +125,12 @@ export class TopicModel {
     this.#signal(one)
   }
 
-  /** Without a delay, a message looks in more than its own partition, where a name can be by chance too. */
-  #namedWithoutDelay ({ send, message: { cancel, release, partitionBy } }: Accepted): Accepted | undefined {
-    const name = cancel ?? release
-    const [first, ...others] = this.#pending.filter(({ message }) =>
-      name !== undefined && message.idempotencyKey === name
-    )
-    if (first === undefined) return undefined
-    const isHere = partitionBy === undefined && first.send.partition === send.partition
-    if (others.length > 0 || !(isHere || chooserOf(first.message) === (partitionBy ?? name))) this.#hasRaced = true
-    return first
-  }
-
   #signal (one: Accepted): void {
     const { cancel, release, delay } = one.message
-    const target = delay === undefined ? this.#namedWithoutDelay(one) : this.#waiting(cancel ?? release, one)
+    const [target, ...others] = this.#named(cancel ?? release)
+    // After a delay, it reaches another partition only if it is forwarded.
+    const isElsewhere = delay !== undefined && target !== undefined && target.send.partition !== one.send.partition
+    if (others.length > 0 || isElsewhere) this.#hasRaced = true
     if (target !== undefined && cancel !== undefined) target.fate = 'removed'
     else if (target?.fate === 'held') {
       const delay = target.message.delay!
@@ -172,8 +161,8 @@ export class TopicModel {
   }
 
   #subjectsOf (one: Accepted): string[] {
-    const { idempotencyKey, cancel, release } = one.message
-    return [idempotencyKey, cancel, release, this.#identityOf(one)].filter(subject => subject !== undefined)
+    const { delayName, idempotencyKey, cancel, release } = one.message
+    return [delayName, idempotencyKey, cancel, release, this.#identityOf(one)].filter(subject => subject !== undefined)
   }
 
   #touch (subjects: readonly string[], fromMs: number, toMs: number, isTimer: boolean): void {
@@ -193,7 +182,7 @@ export class TopicModel {
       const first = this.#accepted.find(other => other.message.via === 'ordered' && keyOf(other.message) === key)
       if (first === undefined || first.send.partition === send.partition) return
       this.#find('GroupKeepsPartition', send, `has left the partition of #${first.send.id}`)
-    } else if (key !== undefined && !names(send.warnings, 'partitionBy')) {
+    } else if (key !== undefined) {
       // A producer may not know yet that the topic has grown, or was created again.
       if (sizesOf(this.#topic).some(size => keyPartition(Buffer.from(key), size) === send.partition)) return
       this.#find('KeyKeepsPartition', send, "has left its key's partition without a warning")
