@@ -32,9 +32,8 @@ await billing.run(async (orders, tx) => {
 // Whoever reads the invoices gets each of them once.
 const read = new AbortController()
 let left = 3
-await client.consumer({ group: 'mails', topics: ['invoices'] }).run(invoices => {
-  for (const { value } of invoices) console.log(String(value))
-  left -= invoices.length
-  if (left <= 0) read.abort()
+await client.consumer({ group: 'mails', topics: ['invoices'] }).forEach(({ value }) => {
+  console.log(String(value))
+  if (--left === 0) read.abort()
 }, { signal: read.signal })
 await client.close()

@@ -22,9 +22,9 @@ const splitting = splitter.run((lines, tx) => {
 
 const counts = client.table({ topic: 'word-counts', deserializers: { value: Number } })
 const counter = client.transactionalConsumer({ group: 'count', topics: ['words'], transactionalId: `count-${name}` })
-const counting = counter.run(async (words, tx, { signal }) => {
+const counting = counter.run(async (words, tx, { cutoff }) => {
   // The table now has every committed count, whichever instance wrote it, and none of an aborted transaction.
-  await counts.catchUp({ signal })
+  await counts.catchUp({ signal: cutoff })
   for (const [word, same] of Map.groupBy(words, ({ key }) => String(key))) {
     tx.send({ topic: 'word-counts', key: word, value: String((counts.get(word) ?? 0) + same.length) })
   }

@@ -50,7 +50,7 @@ class Side {
     this.topic = topic
     this.group = group
     this.consumer = client.shareConsumer({ group, topics: [topic], orderBy: 'key', onError: () => {} })
-    this.running = this.consumer.run(async ({ key, value }) => {
+    this.running = this.consumer.forEach(async ({ key, value }) => {
       await sleep(10)
       if (this.isBroken && String(key) === failingKey) throw new Error('the key fails on purpose')
       this.note(String(key), String(value))

@@ -42,7 +42,7 @@ export async function measureFewKeys ({ smoke }: BenchOptions, counts: Counts): 
   const lastOffsets = new Map<string, number>()
   const startedAt = performance.now()
   let [handled, misordered] = [0, 0]
-  const running = client.shareConsumer({ group, topics: [topic], orderBy: 'key' }).run(({ key, offset }) => {
+  const running = client.shareConsumer({ group, topics: [topic], orderBy: 'key' }).forEach(({ key, offset }) => {
     if (offset <= (lastOffsets.get(String(key)) ?? -1)) misordered++
     lastOffsets.set(String(key), offset)
     handled++

@@ -63,7 +63,7 @@ export async function measureHandlers (
 async function withSdk ({ broker, group, handlers, ms }: Run): Promise<number> {
   const client = new RingMQ({ brokers: broker })
   let handled = 0
-  const running = client.shareConsumer({ group, topics: [topic], orderBy: 'key' }).run(async () => {
+  const running = client.shareConsumer({ group, topics: [topic], orderBy: 'key' }).forEach(async () => {
     await sleep(10)
     handled++
   }, { concurrency: handlers })

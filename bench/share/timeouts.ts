@@ -36,14 +36,17 @@ async function measure (port: number, partitions: number, size: typeof full): Pr
   const allFailed = Promise.withResolvers<void>()
   const run = async (role: 'control' | 'failing'): Promise<void> => {
     const group = await newGroup(client, true, 0)
-    await client.shareConsumer({ group, topics: [topic], orderBy: 'key', onError: () => {} }).run(async ({ key }) => {
-      const fails = role === 'failing' && Number(String(key).slice('key-'.length)) < failingKeys
-      await sleep(fails ? timeoutMs : handlerMs)
-      counts[fails ? 'retries' : role]++
-      if (!fails) return
-      if (failed.add(String(key)).size === failingKeys) allFailed.resolve()
-      throw new Error('the key times out on purpose')
-    }, { concurrency })
+    await client.shareConsumer({ group, topics: [topic], orderBy: 'key', onError: () => {} }).forEach(
+      async ({ key }) => {
+        const fails = role === 'failing' && Number(String(key).slice('key-'.length)) < failingKeys
+        await sleep(fails ? timeoutMs : handlerMs)
+        counts[fails ? 'retries' : role]++
+        if (!fails) return
+        if (failed.add(String(key)).size === failingKeys) allFailed.resolve()
+        throw new Error('the key times out on purpose')
+      },
+      { concurrency }
+    )
   }
   const running = [run('failing')]
   await Promise.race([allFailed.promise, ...running])

@@ -9,9 +9,9 @@ const client = new RingMQ({ brokers: process.env.RINGMQ_BROKER ?? '127.0.0.1:909
 for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => client.close())
 console.log('ready')
 
-await client.consumer({ group: 'shipping', topics: ['orders'] }).forEach(async ({ key, value }, { abandoned }) => {
+await client.consumer({ group: 'shipping', topics: ['orders'] }).forEach(async ({ key, value }, { cutoff }) => {
   const { id, workMs } = JSON.parse(value)
-  await sleep(workMs, undefined, { signal: abandoned }) // your work
+  await sleep(workMs, undefined, { signal: cutoff }) // your work
   await client.producer().send({ topic: 'shipments', key, value: String(id) })
   console.log(`done ${id}`)
 }, { concurrency: 10, orderBy: 'key' })

@@ -6,7 +6,7 @@
  * a limited time. A handler may also follow a topic until the client closes, so a `close` without a timeout lets a loop
  * finish its backlog, and gives it a limited time beyond that. A consumer's `forEach` or `run` gets only that time.
  *
- * A job's loop never fails for this, because the program may not be awaiting it. The job runs again instead.
+ * A handler's loop never fails for this, because the program may not be awaiting it. The handler is cut off instead.
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { sharedByCopies } from '../base/host/copies.ts'
@@ -20,8 +20,8 @@ export const loopGrace = { msMax: 10_000, sampleMs: 100 }
 /** A handler, or a call that runs handlers. */
 export interface Caller {
   isRunning: boolean
-  /** Tells a job's handler that one of its loops was ended before it, so that it may have missed messages. */
-  readonly cutShort?: (reason: RingMQError) => void
+  /** Tells a handler that one of its loops was ended before it, so that it may have missed messages. */
+  readonly cutShort?: ((reason: RingMQError) => void) | undefined
   /** Is created by the first loop that waits for the caller. A user's `lib` may lack `PromiseWithResolvers`. */
   whenEnded?: { readonly promise: Promise<void>, readonly resolve: () => void }
 }

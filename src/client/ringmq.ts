@@ -232,7 +232,7 @@ export class RingMQ {
    *
    * @example
    * const consumer = client.shareConsumer({ group: 'mails', topics: ['orders'], orderBy: 'key' })
-   * await consumer.run(({ value }) => sendMail(value), { concurrency: 20 })
+   * await consumer.forEach(({ value }) => sendMail(value), { concurrency: 20 })
    */
   shareConsumer<Key = Buffer, Value = Buffer> (options: ShareConsumerOptions<Key, Value>): ShareConsumer<Key, Value> {
     return new ShareConsumer(options, this.#runs, this.#open)

@@ -21,7 +21,7 @@ import { warnOnce } from './warnings.ts'
 export interface CloseOptions {
   /**
    * The longest wait for the work in flight, such as `'25s'`; no limit by default. Handlers that are still running then
-   * are abandoned. Their messages are redelivered without using up a retry.
+   * are cut off. Their messages are redelivered without using up a retry.
    */
   readonly timeout?: Duration | undefined
 }
@@ -29,8 +29,10 @@ export interface CloseOptions {
 export interface RunSignals {
   /** Aborted when the consumer must stop taking new messages. */
   readonly stop: AbortSignal
-  /** Aborted when `close` has timed out, so the consumer must stop waiting for its handlers. */
+  /** Aborted when `close` has timed out, so the consumer must cut its handlers off and stop waiting for them. */
   readonly expired: AbortSignal
+  /** Aborts both signals for a mistake in the program. The consuming call then rejects with the error. */
+  readonly refuse: (error: RingMQError) => void
 }
 
 /**
@@ -168,19 +170,24 @@ export class Runs {
     const closed = owners.find(owner => owner.#lifecycle.state !== 'running')
     if (closed !== undefined) throw new RingMQError('CLOSED', `the ${closed.#name} was closed`)
     const byClient = this.#parent?.stopOf(pulled === undefined ? 'run' : 'pull', pulled?.isInBacklog)
-    const stop = AbortSignal.any([closing, signal, byClient?.signal].filter(one => one !== undefined))
-    const expired = AbortSignal.any(owners.map(owner => owner.#lifecycle.expired))
+    const [cut, refused] = [new AbortController(), new AbortController()]
+    const expired = AbortSignal.any([...owners.map(owner => owner.#lifecycle.expired), cut.signal, refused.signal])
+    const stop = AbortSignal.any([closing, signal, byClient?.signal, expired].filter(one => one !== undefined))
+    // The program's own loop has no `cutoff`, and each job has its own.
+    const cutShort = pulled === undefined && queue === undefined ? (reason: unknown) => cut.abort(reason) : undefined
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()
-    const run = { ended, stop, pulled, queue, expires: true, isRunning: true }
+    const run = { ended, stop, pulled, queue, cutShort, expires: true, isRunning: true }
+    const refuse = (error: RingMQError): void => refused.abort(error)
     for (const owner of owners) owner.#runs.add(run)
     try {
-      const consuming = callers.run([...this.#callers(), run], consume, { stop, expired })
+      const consuming = callers.run([...this.#callers(), run], consume, { stop, expired, refuse })
       await untilAborted(consuming, expired)
       if (expired.aborted) {
         byClient?.end()
         pulled?.end()
         await endsWithin(consuming.catch(() => {}), lastRequestsMs)
       }
+      refused.signal.throwIfAborted()
       if (!closing.aborted && signal?.aborted !== true) byClient?.tellCallers()
     } finally {
       byClient?.end()

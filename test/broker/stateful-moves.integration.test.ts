@@ -93,7 +93,7 @@ t.test('the consumers of an ordered group get each message once, in the order of
   const [seen, errors]: [string[], unknown[]] = [[], []]
   const onError = (error: unknown): unknown => errors.push(error)
   const consumer = sdk.shareConsumer({ group: 'parcels', topics: ['parcels'], orderBy: 'key', onError })
-  const running = consumer.run(async ({ value, attempt }) => {
+  const running = consumer.forEach(async ({ value, attempt }) => {
     await sleep(10)
     seen.push(attempt === 1 ? String(value) : 'again')
   }, { concurrency: 10 })

@@ -4,7 +4,6 @@ import {
   type CloseOptions,
   type ConsumedMessage,
   type GroupOptions,
-  type MessageContext,
   RingMQ,
   type RingMQOptions,
   type Transaction,
@@ -25,24 +24,6 @@ const consuming = (consumer: Pick<Consuming, 'close'>, ended: Promise<void>): Co
   ended,
   close: async options => await consumer.close(options)
 })
-
-/** Some handlers get only `cutoff`, so the program's own stop stands in for the `signal` that the others get. */
-function withCutoff (
-  consumer: Pick<Consuming, 'close'>,
-  handle: Handler,
-  signal: AbortSignal,
-  run: (handler: (message: ConsumedMessage, context: MessageContext) => Promise<void>) => Promise<void>
-): Consuming {
-  const closed = new AbortController()
-  return {
-    ended: run((message, { cutoff }) =>
-      handle(message, { signal: AbortSignal.any([signal, closed.signal, cutoff]), abandoned: cutoff })
-    ),
-    close: async options => {
-      await Promise.all([consumer.close(options), closed.abort()])
-    }
-  }
-}
 
 export const ways = {
   run (client, options, handle, signal) {
@@ -104,7 +85,7 @@ export const ways = {
       ...options,
       retry: { maxRetries: retries, initialDelay: 10, mode: 'wait' }
     })
-    return withCutoff(consumer, handle, signal, handler => consumer.forEach(handler, { signal }))
+    return consuming(consumer, consumer.forEach(handle, { signal }))
   },
   share (client, { group, topics, retries, onError, sessionTimeout }, handle, signal) {
     const consumer = client.shareConsumer({
@@ -115,13 +96,14 @@ export const ways = {
       backOff: 10,
       onError
     })
-    return withCutoff(consumer, handle, signal, async handler => {
+    const run = async (): Promise<void> => {
       // A share consumer keeps its messages by their locks, so they get the time of the session.
       const ms = String(sessionTimeout)
       const settings = { 'share.session.timeout.ms': ms, 'share.record.lock.duration.ms': ms }
       if (sessionTimeout !== undefined) await client.admin().alterGroup(group, settings)
-      await consumer.run(handler, { signal })
-    })
+      await consumer.forEach(handle, { signal })
+    }
+    return consuming(consumer, run())
   },
   reader (client, { topics, onError }, handle) {
     const reader = client.reader({ topic: String(topics[0]), onError })
@@ -138,7 +120,7 @@ export type WayName = keyof typeof ways
 
 export const allWays = Object.keys(ways) as WayName[]
 export const groupWays = allWays.filter(way => way !== 'reader')
-/** Those that call a handler, and so can give it signals and catch its errors. */
+/** Those that call a handler, and so can give it a context and catch its errors. */
 export const handlerWays: readonly WayName[] = ['run', 'forEach', 'incremental', 'transactional', 'retrying', 'share']
 
 /** A topic with messages, and a group that consumes it. By default any failure of a handler is final. */
@@ -157,6 +139,7 @@ export class Scene {
   readonly #t: Test
   readonly #address: string
   readonly #released = Promise.withResolvers<void>()
+  readonly released = this.#released.promise
 
   constructor (t: Test, address: string, name: string, way: WayName) {
     this.#t = t

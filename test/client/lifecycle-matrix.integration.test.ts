@@ -85,7 +85,7 @@ t.test('stops', async t => {
   row(t, 'abort', handlerWays, async (t, scene) => {
     const { ended } = await scene.held(scene.connect())
     scene.abort.abort()
-    t.same([scene.context!.signal.aborted, scene.context!.abandoned.aborted], [true, false])
+    t.notOk(scene.context!.cutoff.aborted)
     await releaseLater(t, scene, ended)
     t.same(await scene.outcome(), drained)
   })
@@ -95,7 +95,7 @@ t.test('stops', async t => {
     const { ended } = await scene.held(client)
     await client.close({ timeout: 50 })
     if (handlerWays.includes(scene.way)) {
-      t.ok(scene.context!.abandoned.aborted)
+      t.ok(scene.context!.cutoff.aborted)
       await ended
     }
     scene.release()
@@ -106,13 +106,38 @@ t.test('stops', async t => {
     t.same(scene.done, ['a'])
   })
 
-  row(t, 'a handler that ends at its signal has not failed', handlerWays, async (t, scene) => {
+  row(t, 'a handler that returns at its cutoff has not finished', handlerWays, async (t, scene) => {
     scene.hold = async (_message, context) => {
-      await once(context!.signal, 'abort')
+      await once(context!.cutoff, 'abort')
+    }
+    const { ended, close } = await scene.held(scene.connect(), {}, false)
+    await Promise.all([close({ timeout: 0 }), ended])
+    await until(async () => await scene.members() === 0)
+    t.match(await scene.outcome(), { done: ['a', 'b'], committed: 1, deadLetters: 0 })
+  })
+
+  for (const name of ['signal', 'abandoned']) {
+    row(t, `reading ${name} stops the consumer, even if the handler catches that`, handlerWays, async (t, scene) => {
+      scene.hold = async (_message, context) => {
+        await scene.released
+        t.throws(() => Reflect.get(context!, name), { code: 'INVALID_ARGUMENT' })
+      }
+      const { ended } = await scene.held(scene.connect(), {}, false)
+      scene.release()
+      await t.rejects(ended, { code: 'INVALID_ARGUMENT', message: `has no ${name}; use cutoff` })
+      await until(async () => await scene.members() === 0)
+      t.match(await scene.outcome(), { done: ['a', 'b'], committed: 1, deadLetters: 0 })
+      t.same(scene.errors, [])
+    })
+  }
+
+  row(t, 'a handler that throws during a stop has not failed', handlerWays, async (t, scene) => {
+    scene.hold = async () => {
+      await scene.released
       throw new Error('stopped')
     }
     const { ended, close } = await scene.held(scene.connect())
-    await close()
+    await Promise.all([close(), scene.release()])
     await ended
     t.same(await scene.outcome(), { ...drained, done: ['a'], committed: 1 })
   })
@@ -141,12 +166,12 @@ t.test('waits', async t => {
     const scene = sceneOf(t, 'forEach')
     const client = scene.connect()
     const read: string[] = []
-    scene.hold = async (_message, context) => {
-      await once(context!.signal, 'abort')
+    scene.hold = async () => {
+      await scene.released
       for await (const { value } of client.reader({ topic: scene.name })) if (read.push(String(value)) === 3) break
     }
     await scene.held(client)
-    await client.close()
+    await Promise.all([client.close(), scene.release()])
     t.same([read, await scene.outcome()], [['a', 'b', 'c'], drained])
   })
 
@@ -184,7 +209,7 @@ t.test('waits', async t => {
   row(t, 'rebalance, and a handler that outlasts it: reported, and no failure', revoking, async (t, scene) => {
     scene.hold = async (_message, context) => {
       scene.hold = async () => {}
-      await once(context!.abandoned, 'abort')
+      await once(context!.cutoff, 'abort')
       throw new Error('abandoned')
     }
     const options = { sessionTimeout: sessionMs, rebalanceTimeout: '3s' } as const
@@ -320,14 +345,14 @@ t.test('tables', async t => {
     const scene = await tableScene(t)
     const client = scene.connect()
     const { table } = await loaded(client, scene.name)
-    scene.hold = async (_message, context) => {
-      await once(context!.signal, 'abort')
+    scene.hold = async () => {
+      await scene.released
       await Promise.all([table.ready(), table.catchUp(), table.set('d', 'd')])
       t.equal(table.get('d'), 'd')
     }
     scene.start(client)
     await until(() => scene.begun.includes('b'))
-    await client.close()
+    await Promise.all([client.close(), scene.release()])
     t.same(await scene.outcome(), drained)
   })
 

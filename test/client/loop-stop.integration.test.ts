@@ -161,6 +161,7 @@ t.test('a close without a timeout', async t => {
       await client.close()
       t.equal(old, count)
       if (tube !== undefined) t.equal((await connect(t).jobs().stats(tube)).ready, 1, 'the job runs again')
+      else t.equal((await connect(t).admin().getGroupInfo(group))?.offsets[0]?.offset, 0, 'the message comes again')
       await t.resolves(reading!)
     })
   }

@@ -31,8 +31,8 @@ t.test('skipTombstones passes over null, and over nothing else', async t => {
   await client.producer().sendBatch(['1', null, '0', '2'].map(value => ({ topic: 'numbers', value })))
   const consumer = client.consumer({ ...group, deserializers: { value: Number } })
   const seen: number[] = []
-  await consumer.forEach(skipTombstones(({ value }, { signal }) => {
-    if (!signal.aborted && seen.push(value) === 3) consumer.close()
+  await consumer.forEach(skipTombstones(({ value }, { cutoff }) => {
+    if (!cutoff.aborted && seen.push(value) === 3) consumer.close()
   }))
   t.same(seen, [1, 0, 2])
   t.throws(() => skipTombstones(() => {})([] as never, {}), { message: /use forEach/ })

@@ -5,9 +5,7 @@ import { BrokerStorage, Task } from '../../src/jobs/index.ts'
 import { openBroker } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
 import { apiOf } from '../console/api/kit.ts'
-import { resetWarnings } from '../support/warnings.ts'
-
-resetWarnings(t)
+import { until } from '../support/until.ts'
 
 const { address } = await openBroker(t, { httpConsole: 'auto' })
 const client = new RingMQ({ brokers: address })
@@ -83,13 +81,13 @@ t.test('a removed option, field, flag or route is an error that names its replac
   t.equal(await queue.put(topic, 'x'), 1, 'no job is stored')
 })
 
-t.test('a handler that reads signal or abandoned is told of cutoff', async t => {
-  const warnings = t.capture(process, 'emitWarning')
-  const { promise, resolve } = Promise.withResolvers()
-  const handler = (_: unknown, { signal, abandoned }: any): void => resolve([signal, abandoned])
-  await using worker = new Task(queue, { topic: 'mails', handler })
+t.test('a task whose handler reads signal stops, names cutoff, and uses up no retry', async t => {
+  const errors: unknown[] = []
+  const handler = (_: unknown, { signal }: any): unknown => signal
+  await using worker = new Task(queue, { topic: 'mails', handler, retries: 0, onError: error => errors.push(error) })
+  await worker.putBatch([{ value: 'x' }, { value: 'y' }])
   worker.start()
-  await worker.put('x')
-  t.strictSame(await promise, [undefined, undefined])
-  t.match(warnings().map(({ args }) => args[0]), [/no signal; use cutoff/, /no abandoned; use cutoff/])
+  await until(async () => errors.length > 0 && (await queue.stats('mails')).ready === 2)
+  t.match(errors, [{ code: 'INVALID_ARGUMENT', message: /has stopped.*no signal; use cutoff/ }])
+  t.throws(() => worker.start(), { code: 'CLOSED' })
 })

@@ -162,8 +162,7 @@ t.test('a handler is told to end when its time is over', async t => {
   t.strictSame(errors, ['TIMEOUT'])
 })
 
-t.test('a handler that returns at its timeout completes its job with a warning, and one that throws fails', async t => {
-  const warnings = t.capture(process, 'emitWarning', () => {})
+t.test('a handler that ends after its timeout has failed, whether it returns or throws', async t => {
   await using queue = await new JobQueue().start()
   const task = new Task<boolean>(queue, {
     topic: 'a',
@@ -177,8 +176,7 @@ t.test('a handler that returns at its timeout completes its job with a warning, 
   })
   task.start()
   t.match(await task.waitFor(await task.put(true, { keep: '1m' })), { state: 'buried', error: /took longer/ })
-  t.match(await task.waitFor(await task.put(false, { keep: '1m' })), { state: 'done' })
-  t.match(warnings(), [{ args: [/returned after its timeout/, 'RingMQWarning'] }])
+  t.match(await task.waitFor(await task.put(false, { keep: '1m' })), { state: 'buried', error: /took longer/ })
 })
 
 t.test('handlers that return at the timeout of a stop have their jobs released', async t => {

@@ -126,14 +126,6 @@ export function holdsKey (options: unknown): boolean {
   return holdKey
 }
 
-/** This is only a warning: some handlers deliberately work until their timeout, and then return. */
-export function warnOfLateReturn (kind: 'task' | 'consumer', effect: string): void {
-  warnOnce(
-    `a ${kind}'s handler has returned after its timeout, which ${effect}; ` +
-      'to have it retried, throw, for example with cutoff.throwIfAborted()'
-  )
-}
-
 export function warnOfTryAgain (worker: string, error: unknown, remedy: string): void {
   if (!(error instanceof TryAgainError)) return
   warnOnce(

@@ -6,8 +6,9 @@
  *  start -- timeout --> `cutoff` is aborted -- grace --> the worker stops waiting; the attempt fails
  * ```
  */
+import type { RingMQError } from '../errors/error.ts'
 import { startProgramTimer } from '../timers.ts'
-import { warnOnce } from '../warnings.ts'
+import { refuseSignal } from './contexts.ts'
 
 /** Handlers get `cutoff`. `signal` is for the worker itself, and says that the attempt was interrupted. */
 type SignalName = 'signal' | 'cutoff'
@@ -41,6 +42,9 @@ export abstract class Attempt {
   contextOf<Context extends object> (members: Context): Context {
     return new Proxy(members as Members, new LazyCutoff(this)) as Context
   }
+
+  /** Stops the worker for a mistake in the program, and cuts this attempt off without using up a retry. */
+  abstract refuse (error: RingMQError): void
 
   /** Calls the handler. The promise rejects without waiting for it once the worker stops waiting. */
   async runWithin (msMax: number, handler: () => unknown): Promise<unknown> {
@@ -103,13 +107,12 @@ class LazyCutoff implements ProxyHandler<Members> {
 
   get (members: Members, name: string | symbol): unknown {
     if (members[name] === lazySignal) members[name] = this.#attempt.signalOf('cutoff')
-    // `fetch(url, { signal })` accepts undefined, so nothing else would show that the call cannot be aborted.
-    if (name === 'signal' || name === 'abandoned') warnOnce(`this handler's context has no ${name}; use cutoff`)
+    if (name === 'signal' || name === 'abandoned') refuseSignal(name, error => this.#attempt.refuse(error))
     return members[name]
   }
 
   getOwnPropertyDescriptor (members: Members, name: string | symbol): PropertyDescriptor | undefined {
-    this.get(members, name)
+    if (name === 'cutoff') this.get(members, name)
     return Object.getOwnPropertyDescriptor(members, name)
   }
 }

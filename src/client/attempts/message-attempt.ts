@@ -5,10 +5,11 @@ import { exactDuration } from '../../base/text/units.ts'
 import type { Duration } from '../arguments.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { RingMQError } from '../errors/error.ts'
+import type { RunSignals } from '../runs.ts'
 import type { SharedMessage } from '../share/share-handler.ts'
 import { warnOnce } from '../warnings.ts'
 import { Attempt, lazySignal } from './attempt.ts'
-import { AttemptRunner, holdsKey, warnOfLateReturn } from './attempt-runner.ts'
+import { AttemptRunner, holdsKey } from './attempt-runner.ts'
 import type { MessageContext } from './contexts.ts'
 import { type GiveUpListener, isPermanent, type RetryRules } from './retry-rules.ts'
 
@@ -20,7 +21,7 @@ export interface TimeLimit {
   readonly graceMs: number
 }
 
-export interface MessageRules {
+export interface MessageRules extends Pick<RunSignals, 'refuse'> {
   readonly runner: MessageRunner
   readonly limit: TimeLimit | undefined
 }
@@ -82,6 +83,16 @@ export class MessageAttempt extends Attempt {
     this.abort(reason, 'signal', 'cutoff')
   }
 
+  override refuse (error: RingMQError): void {
+    this.abandon(error)
+    this.#rules.refuse(error)
+  }
+
+  /** Call it when the handler has returned. @throws the reason of `cutoff`, unless the message is postponed anyway */
+  requireFinished (): void {
+    if (this.isAborted('cutoff') && this.#dueMs === undefined) throw this.signalOf('cutoff').reason
+  }
+
   /** Notes that the handler has ended, and returns the rest of the wait if it has asked for one. */
   postponedMs (): number | undefined {
     this.hasReturned = true
@@ -102,7 +113,6 @@ export class MessageAttempt extends Attempt {
   async #runLimited ({ timeoutMs }: TimeLimit, handler: () => unknown): Promise<void> {
     try {
       await this.runWithin(timeoutMs, handler)
-      if (this.#timeout !== undefined && this.#dueMs === undefined) warnOfLateReturn('consumer', 'finishes its message')
     } catch (error) {
       // Most calls that are aborted throw an error that does not say why.
       throw isPermanent(error) ? error : this.#timeout ?? error

@@ -1,4 +1,5 @@
 /** Tracks a consumer's progress in the partitions of one generation, and commits it to the group. */
+import { RingMQError } from '../errors/error.ts'
 import type { AssignedPartition } from './assignment.ts'
 import { FinishedOffsets, partitionName } from './finished-offsets.ts'
 import type { GroupMember } from './group-member.ts'
@@ -43,6 +44,10 @@ export class AssignmentOffsets {
   background: PendingCommits | undefined
   /** Tells the latest pass of the program's own commits, which replace the progress that it has gathered. */
   onOwnCommit: ((offsets: readonly NextOffset[]) => void) | undefined
+  /** Set if messages finish out of order. It returns how far a program's commit may go, if the pass knows that. */
+  limitOf: ((next: NextOffset) => number | undefined) | undefined
+  /** The program's commits that an unfinished message has held back, and how far each has got. */
+  readonly #heldBack = new Map<string, { readonly wanted: number, readonly reached: number }>()
   readonly #unconfirmed = new Set<Unconfirmed>()
   /** With manual commits, the offsets at which partitions resume after a `pause` or `seek`. */
   readonly #positions = new Map<string, NextOffset>()
@@ -56,18 +61,21 @@ export class AssignmentOffsets {
   readonly #member: Pick<GroupMember, 'commit' | 'offsets'>
   readonly #generation: Generation
   readonly #options: AssignmentOffsetsOptions
+  readonly #expired: AbortSignal
   readonly #starts = new Map<string, NextOffset | undefined>()
 
   constructor (
     member: Pick<GroupMember, 'commit' | 'offsets'>,
     generation: Generation,
     options: AssignmentOffsetsOptions,
-    giveUp: AbortSignal
+    giveUp: AbortSignal,
+    expired: AbortSignal
   ) {
     this.#member = member
     this.#generation = generation
     this.#options = options
     this.giveUp = giveUp
+    this.#expired = expired
   }
 
   /** With manual commits, how far the consumer has got in each partition, whether or not that was committed. */
@@ -119,17 +127,26 @@ export class AssignmentOffsets {
     for (const partition of partitions) {
       this.finished.forget(partition)
       this.#generation.leaderEpochs.forget(partition)
-      for (const map of [this.#starts, this.#positions, this.#seeks]) map.delete(partitionName(partition))
+      for (const map of [this.#starts, this.#positions, this.#seeks, this.#heldBack]) {
+        map.delete(partitionName(partition))
+      }
     }
   }
 
   /** Records that all messages before these offsets are done. */
   async advance (offsets: readonly NextOffset[]): Promise<void> {
     await this.#moveTo(offsets.map(next => this.finished.listedIn(next)))
+    if (this.#heldBack.size === 0) return
+    const due = offsets.flatMap(next => {
+      const held = this.#heldBack.get(partitionName(next))
+      return held !== undefined && next.offset > held.reached ? this.#limited(next, held.wanted, next.offset) : []
+    })
+    if (due.length > 0) await outlastOutage(async () => await this.commit(due), this.#options.onError, this.giveUp)
   }
 
   /** Moves partitions to these offsets. Every message from there on is delivered, even if it was finished before. */
   async seek (offsets: readonly NextOffset[]): Promise<void> {
+    for (const next of offsets) this.#heldBack.delete(partitionName(next))
     if (!this.#options.commits) { for (const next of offsets) this.#seeks.set(partitionName(next), next) }
     await this.#moveTo(offsets)
   }
@@ -148,7 +165,26 @@ export class AssignmentOffsets {
     }
   }
 
-  /** Commits offsets at the program's request. */
+  /** Commits at the program's request, but neither past an unfinished message nor for a handler that was cut off. */
+  async commitForProgram (offsets: readonly NextOffset[]): Promise<void> {
+    if (this.#expired.aborted) throw new RingMQError('CLOSED', 'nothing was committed, because close has timed out')
+    await this.commit(offsets.map(next => {
+      if (this.limitOf === undefined) return next
+      const name = partitionName(next)
+      const wanted = Math.max(next.offset, this.#heldBack.get(name)?.wanted ?? 0)
+      return this.#limited(next, wanted, this.limitOf(next) ?? this.#positions.get(name)?.offset ?? wanted)
+    }))
+  }
+
+  /** Returns the offset to commit now, and notes the rest for {@link advance}, unless commits are automatic anyway. */
+  #limited ({ topic, partition }: AssignedPartition, wanted: number, limit: number): NextOffset {
+    const next = { topic, partition, offset: Math.min(wanted, limit) }
+    if (wanted > limit && !this.#options.commits) this.#heldBack.set(partitionName(next), { wanted, reached: limit })
+    else this.#heldBack.delete(partitionName(next))
+    return next
+  }
+
+  /** Commits offsets in place of the automatic commits of earlier work. */
   async commit (offsets: readonly NextOffset[]): Promise<void> {
     if (this.background?.overlaps(offsets) === true) return await this.background.replace(offsets)
     if (this.#options.commits) { for (const attempt of this.#supersede(offsets)) await attempt.catch(() => {}) }
@@ -181,6 +217,7 @@ export class AssignmentOffsets {
   /** Rewinds after a failure, so that all messages since the last commit or seek are redelivered. */
   rewind (): void {
     this.#positions.clear()
+    this.#heldBack.clear()
     for (const [name, seek] of this.#seeks) this.#positions.set(name, seek)
   }
 }

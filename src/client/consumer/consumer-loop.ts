@@ -86,10 +86,16 @@ export class ConsumerLoop {
 
   /** Consumes the partitions of one generation, until the member has to rejoin the group or stop. */
   async #serve (generation: Generation): Promise<void> {
-    const { stop, expired } = this.#signals
+    const { stop, expired, refuse } = this.#signals
     const [cluster, options, member] = [this.#cluster, this.#options, this.#member]
     const ended = AbortSignal.any([generation.over, stop])
-    const offsets = new AssignmentOffsets(member, generation, options, AbortSignal.any([generation.lost, stop]))
+    const offsets = new AssignmentOffsets(
+      member,
+      generation,
+      options,
+      AbortSignal.any([generation.lost, stop]),
+      expired
+    )
     this.#followCluster(generation)
     this.#waiting.follow(generation)
     const handover = new Handover({ generation, member, offsets, waiting: this.#waiting }, options, expired)
@@ -103,6 +109,7 @@ export class ConsumerLoop {
       starts,
       turns: this.#turns,
       expired,
+      refuse,
       onBatchDone
     }
     try {

@@ -165,7 +165,8 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
    * Commits the group's offset in a partition, regardless of the `commit` option. If the topic was recreated and this
    * consumer has reached `offset` only in the old topic, nothing is committed and `onError` is called.
    *
-   * The commit covers all earlier messages, even those whose handlers still run, as they can with `orderBy: 'key'`.
+   * The commit covers all earlier messages. With `orderBy: 'key'`, some of those may be unfinished. It then goes only
+   * as far as the first of them, and the consumer commits the rest as they finish.
    *
    * @param offset  the offset of the next message to process, which is the last processed offset plus 1
    * @throws RingMQError  NOT_ASSIGNED if the partition now belongs to another consumer, which starts at the last commit
@@ -176,7 +177,7 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
     requireWhole('offset', offset, 0)
     const { offsets } = this.assignmentOf(topic, partition)
     const next = { topic, partition, offset }
-    if (!this.options.control.recreated.isOld(next)) return await offsets.commit([next])
+    if (!this.options.control.recreated.isOld(next)) return await offsets.commitForProgram([next])
     const message = `offset ${offset} was not committed, because topic ${topic} was deleted and recreated, ` +
       `or restored, and this consumer has not read that far in its new partition ${partition}`
     this.options.onError(new RingMQError('UNKNOWN_TOPIC_ID', message))

@@ -147,9 +147,9 @@ export class Deserializer<Key, Value> {
    * Returns a handler of raw messages that passes them to `work` converted.
    * @param untilOf  returns the signal that ends a wait, so that the handler throws {@link WaitEnded}
    */
-  before<M extends ConsumedMessage, Context extends { readonly signal: AbortSignal }> (
+  before<M extends ConsumedMessage, Context> (
     work: (message: Typed<M, Key, Value>, context: Context) => unknown,
-    untilOf = (context: Context): AbortSignal => context.signal
+    untilOf: (context: Context) => AbortSignal
   ): (message: M, context: Context) => unknown {
     if (!this.#isNeeded) return work as never
     const later = async (deferred: Deferred<Typed<M, Key, Value>>, context: Context): Promise<unknown> => {

@@ -80,7 +80,7 @@ export class LossRecovery {
       this.#unsent.delete(partitionName(partition))
       this.#report(partition)
     }
-    if (unsent.length > 0 && !context.abandoned.aborted) await offsets.restart(unsent).catch(this.#options.onError)
+    if (unsent.length > 0 && !context.cutoff.aborted) await offsets.restart(unsent).catch(this.#options.onError)
   }
 
   /** Commits an offset after the batches from before the loss, whose commits would undo it. */

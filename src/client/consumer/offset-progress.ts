@@ -51,6 +51,8 @@ export class OffsetProgress {
   readonly #partitions = new Map<string, PartitionProgress>()
   /** The partitions that have advanced since the last commit. */
   readonly #moved = new Set<PartitionProgress>()
+  /** The messages that the program has committed before their handlers returned. */
+  readonly #declared = new WeakSet<TrackedMessage>()
   #committing: Promise<void> | undefined
   /** The latest of the commits that `#committing` makes one after another. */
   #lastCommit: Promise<void> | undefined
@@ -71,6 +73,18 @@ export class OffsetProgress {
   /** Returns the first unfinished message of each partition that is paused for having read too far past it. */
   get pausedHeads (): TrackedMessage[] {
     return [...this.#partitions.values()].flatMap(({ isPaused, first }) => isPaused && first ? [first] : [])
+  }
+
+  /** Returns how far the program may commit. Its request says that the message just before `next` is finished. */
+  limitOf (next: NextOffset): number | undefined {
+    const partition = this.#partitions.get(partitionName(next))
+    if (partition === undefined) return undefined
+    let unfinished: TrackedMessage | undefined
+    for (let tracked = partition.first; tracked !== undefined; tracked = tracked.next) {
+      if (tracked.message.offset === next.offset - 1) this.#declared.add(tracked)
+      else if (!tracked.isDone && !this.#declared.has(tracked)) unfinished ??= tracked
+    }
+    return unfinished?.message.offset ?? partition.end
   }
 
   add ({ messages, next }: MessageBatch): TrackedMessage[] {

@@ -6,8 +6,9 @@
  * ```
  */
 import { realTimers } from '../../base/host/real-timers.ts'
+import type { WorkContext } from '../attempts/contexts.ts'
 import type { AssignedPartition } from './assignment.ts'
-import type { Reading, ReadingWork, WorkContext } from './reading.ts'
+import type { Reading, ReadingWork } from './reading.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
 import { WaitEnded } from './deserializers.ts'
 import type { PartitionControl } from './partition-control.ts'
@@ -29,7 +30,7 @@ export interface OrderedWorkOptions extends OrderOptions, FailurePolicyOptions {
   readonly control: PartitionControl
 }
 
-/** The handler of `consumer.forEach`. The message counts as processed when it resolves. */
+/** The handler of `consumer.forEach`. The message counts as processed when it resolves before `cutoff`. */
 export type MessageWorker<Key = Buffer, Value = Buffer> = (
   message: ConsumedMessage<Key, Value>,
   context: WorkContext
@@ -72,6 +73,7 @@ export class OrderedWork implements ReadingWork {
       this.#isOver = true
     }, { once: true })
     if (options.orderBy === 'key') {
+      reading.offsets.limitOf = next => this.#progress.limitOf(next)
       const check = (): void => this.#stalls.check(this.#progress.pausedHeads, this.#workers < options.concurrency)
       this.#stallChecks = realTimers.setInterval(check, stallCheckMs).unref()
     }
@@ -123,7 +125,7 @@ export class OrderedWork implements ReadingWork {
         isDone = this.#count(tracked, error) && await this.#retry(tracked)
       }
       handlers.leave()
-      if (!isDone) {
+      if (!isDone || (this.#isOver && handlers.context.cutoff.aborted)) {
         if (handlers.isReleased) continue
         break // the reading is ending
       }
@@ -149,11 +151,11 @@ export class OrderedWork implements ReadingWork {
   /** Counts a failure, and returns whether the message waits for a retry. */
   #count ({ message, partition }: TrackedMessage, error: unknown): boolean {
     const { waiting, isPaused, wasPaused, feed } = this.#reading
-    const { over, context: { signal } } = partition.handlers
-    const isInterrupted = over.aborted && (signal.aborted || error instanceof WaitEnded || isPaused(message) ||
+    const { over, ending } = partition.handlers
+    const isInterrupted = over.aborted && (ending.aborted || error instanceof WaitEnded || isPaused(message) ||
       this.#options.control.seeksIn([message]).length > 0)
     if (isInterrupted) {
-      if (error !== signal.reason) new FailurePolicy(this.#options).reportOnly(error)
+      if (error !== ending.reason) new FailurePolicy(this.#options).reportOnly(error)
       return false
     }
     try {

@@ -1,7 +1,8 @@
 /** Counts the running handlers of one partition, so that it can be given up while other partitions continue. */
 import { setMaxListeners } from 'node:events'
+import { type WorkContext, workContext } from '../attempts/contexts.ts'
 import { untilAborted } from '../timers.ts'
-import type { Reading, WorkContext } from './reading.ts'
+import type { Reading } from './reading.ts'
 
 const overByContext = new WeakMap<WorkContext, AbortSignal>()
 
@@ -9,8 +10,9 @@ const overByContext = new WeakMap<WorkContext, AbortSignal>()
 export const overOf = (context: WorkContext): AbortSignal => overByContext.get(context)!
 
 export class PartitionHandlers {
-  /** Like those of the {@link Reading}, but `context.signal` and `over` are also aborted by {@link release}. */
   readonly context: WorkContext
+  /** Like those of the {@link Reading}, but both are also aborted by {@link release}. */
+  readonly ending: AbortSignal
   readonly over: AbortSignal
   /** Whether no further handler may start. It is a field, because reading a signal costs more than a fast handler. */
   isReleased = false
@@ -19,12 +21,13 @@ export class PartitionHandlers {
   readonly #idle = Promise.withResolvers<void>()
   #running = 0
 
-  constructor ({ context, over, expired }: Pick<Reading, 'context' | 'over' | 'expired'>) {
-    this.context = { ...context, signal: AbortSignal.any([context.signal, this.#released.signal]) }
+  constructor ({ context, ending, over, expired, refuse }: Reading) {
+    this.context = workContext({ cutoff: context.cutoff }, refuse)
+    this.ending = AbortSignal.any([ending, this.#released.signal])
     this.over = AbortSignal.any([over, this.#released.signal])
     overByContext.set(this.context, this.over)
     this.#expired = expired
-    setMaxListeners(0, this.over, this.context.signal, expired) // each handler or partition may add listeners
+    setMaxListeners(0, this.over, this.ending, expired) // each handler or partition may add listeners
   }
 
   enter (): void {
@@ -35,7 +38,7 @@ export class PartitionHandlers {
     if (--this.#running === 0 && this.isReleased) this.#idle.resolve()
   }
 
-  /** Asks the handlers to finish, and resolves when they have or `close` has timed out. */
+  /** Starts no further handler, and resolves when the running ones have ended or `close` has timed out. */
   async release (): Promise<void> {
     this.isReleased = true
     this.#released.abort()

@@ -12,11 +12,13 @@
  */
 import { setMaxListeners } from 'node:events'
 import { finishedEndOf } from '../../protocol/finished-list.ts'
+import { workContext } from '../attempts/contexts.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import type { RingMQError } from '../errors/error.ts'
 import { MessageFeed } from '../reader/message-feed.ts'
 import { fetchTimeoutMs, type Source } from '../reader/partition-fetcher.ts'
+import type { RunSignals } from '../runs.ts'
 import { sleep, startTimer, untilAborted } from '../timers.ts'
 import type { AssignedPartition } from './assignment.ts'
 import type { BeginWork, Reading, ReadingWork } from './reading.ts'
@@ -29,7 +31,7 @@ import { LossRecovery } from './loss-recovery.ts'
 import { isGenerationError } from './membership/generation.ts'
 import type { StartOffsets } from './start-offsets.ts'
 
-export interface PassDependencies {
+export interface PassDependencies extends Pick<RunSignals, 'expired' | 'refuse'> {
   readonly cluster: Cluster
   /** The cluster in which the member has joined its group. */
   readonly clusterId: string | null
@@ -38,7 +40,6 @@ export interface PassDependencies {
   readonly handover: Handover
   readonly starts: StartOffsets
   readonly turns: EventLoopTurns
-  readonly expired: AbortSignal
   /** Aborted when handlers should finish: the member rejoins or stops, or `revokeBatch` was called. */
   readonly until: AbortSignal
   readonly revokeBatch: () => void
@@ -78,15 +79,14 @@ export class ReadingPass {
     const feedOptions = { isolation, onLoss, onShortLog, onRestart, onStart, onOutage: onError, rack: cluster.rack }
     const { clusterId } = dependencies
     const feed = new MessageFeed(cluster, [], { ...feedOptions, topicIds, epochs, clusterId }, offsets.finished)
-    const context = {
-      signal: AbortSignal.any([until, this.#failed.signal]),
-      abandoned: AbortSignal.any([lost, expired])
-    }
-    const over = AbortSignal.any([context.signal, this.#interrupted.signal])
-    setMaxListeners(0, over, context.signal, context.abandoned) // each running handler may add listeners
+    const { refuse } = dependencies
+    const context = workContext({ cutoff: AbortSignal.any([lost, expired]) }, refuse)
+    const ending = AbortSignal.any([until, this.#failed.signal])
+    const over = AbortSignal.any([ending, this.#interrupted.signal])
+    setMaxListeners(0, over, ending, context.cutoff) // each running handler may add listeners
     const isPaused = (one: AssignedPartition): boolean => control.isPaused(one)
     const wasPaused = (one: AssignedPartition): boolean => isPaused(one) || this.#newlyPaused.has(partitionName(one))
-    this.#reading = { ...assignment, feed, context, turns, over, expired, isPaused, wasPaused }
+    this.#reading = { ...assignment, feed, context, turns, ending, over, expired, refuse, isPaused, wasPaused }
     this.#work = dependencies.begin(this.#reading)
     this.#losses = new LossRecovery(this.#reading, {
       commits,

@@ -1,4 +1,6 @@
 /** The contract between a consumer's loop and the kinds of work that pass its messages to handlers. */
+import type { WorkContext } from '../attempts/contexts.ts'
+import type { RunSignals } from '../runs.ts'
 import type { MessageBatch, MessageFeed } from '../reader/message-feed.ts'
 import type { AssignedPartition } from './assignment.ts'
 import type { AssignmentOffsets } from './assignment-offsets.ts'
@@ -16,28 +18,13 @@ export interface Assignment {
   readonly waiting: WaitingRetries
 }
 
-/**
- * The context that a consumer passes to its handlers. A handler that stops early must throw, or its messages count as
- * processed.
- */
-export interface WorkContext {
-  /**
-   * Aborted when the handler should finish soon, because its partition is revoked or the consumer is stopping. The
-   * consumer still waits for the handler. An error thrown from then on uses up no retry, and the messages are
-   * redelivered.
-   */
-  readonly signal: AbortSignal
-  /**
-   * Aborted when the handler's result can no longer be committed, because `close` has timed out or the partitions now
-   * belong to other consumers.
-   */
-  readonly abandoned: AbortSignal
-}
-
 /** One pass over an assignment, starting at the committed offsets. A failure, pause or seek starts a new pass. */
-export interface Reading extends Assignment {
+export interface Reading extends Assignment, Pick<RunSignals, 'refuse'> {
   readonly feed: MessageFeed
+  /** Its `cutoff` says that `close` has timed out, or that the partitions belong to other consumers. */
   readonly context: WorkContext
+  /** Aborted when the consumer stops or gives up its partitions. A handler's error then uses up no retry. */
+  readonly ending: AbortSignal
   readonly turns: EventLoopTurns
   /** Aborted when this `Reading` ends, e.g. on a pause or seek. No message may be given to a handler after that. */
   readonly over: AbortSignal

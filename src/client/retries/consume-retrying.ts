@@ -68,6 +68,7 @@ export async function consumeRetrying (
   const shared = {
     runner,
     limit,
+    refuse: signals.refuse,
     policy,
     work,
     concurrency,

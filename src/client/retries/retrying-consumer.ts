@@ -35,7 +35,7 @@ export interface RetryingConsumerOptions<Key = Buffer, Value = Buffer> extends G
    */
   readonly backOff?: Duration | MessageBackOff | undefined
   /**
-   * How long a handler may run; unlimited by default. Its `cutoff` is then aborted, and the attempt fails if it throws.
+   * How long a handler may run; unlimited by default. Its `cutoff` is then aborted, and the attempt has failed.
    * A handler that keeps running is abandoned after the `sessionTimeout` (30 s).
    */
   readonly timeout?: Duration | undefined

@@ -78,7 +78,7 @@ const interrupted = Symbol('interrupted')
 /** How long a message waits at least if it fails while its original partition is paused. */
 const pausedMs = 1000
 
-const signalsOf = ({ context, expired }: Reading): AbortSignal[] => [context.abandoned, expired]
+const signalsOf = ({ context, expired }: Reading): AbortSignal[] => [context.cutoff, expired]
 
 export class RetryingWork implements ReadingWork {
   readonly #reading: Reading
@@ -172,7 +172,6 @@ export class RetryingWork implements ReadingWork {
   async release (partitions: readonly AssignedPartition[]): Promise<void> {
     const backlogs = partitions.flatMap(one => this.#backlogs.get(partitionName(one)) ?? [])
     const idle = Promise.all(backlogs.map(async ({ handlers }) => await handlers.release()))
-    this.#tellAttempts()
     this.#dispatch()
     await idle
     for (const backlog of backlogs) if (backlog.messages.length > 0) this.#noteSurvival(backlog)
@@ -206,12 +205,11 @@ export class RetryingWork implements ReadingWork {
     return this.#workers >= concurrency && !this.#isIsolating && !marks.isOneAtATime
   }
 
-  /** Passes the partitions' signals on to the running attempts, which thus need no listeners of their own. */
+  /** Passes the pass's signals on to the running attempts, which thus need no listeners of their own. */
   readonly #tellAttempts = (): void => {
-    const { expired } = this.#reading
-    for (const { attempt, first } of this.#sequences.values()) {
-      const { abandoned } = first.backlog.handlers.context
-      if (abandoned.aborted || expired.aborted) attempt?.abandon(abandoned.reason ?? expired.reason)
+    const { expired, context: { cutoff } } = this.#reading
+    for (const { attempt } of this.#sequences.values()) {
+      if (cutoff.aborted) attempt?.abandon(cutoff.reason)
       if (expired.aborted) attempt?.end()
     }
   }
@@ -382,6 +380,7 @@ export class RetryingWork implements ReadingWork {
     attempt.over = backlog.handlers.over
     try {
       await this.#options.work(original, attempt)
+      attempt.requireFinished()
     } catch (error) {
       if (attempt.postponedMs() === undefined) return await this.#fail(taken, original, error)
       this.#options.onError(error)
@@ -394,7 +393,7 @@ export class RetryingWork implements ReadingWork {
   }
 
   async #fail (
-    { message, backlog: { handlers: { context: { signal }, over } } }: TakenMessage,
+    { message, backlog: { handlers: { ending: signal, over } } }: TakenMessage,
     original: RetriedMessage,
     error: unknown
   ): Promise<Failure | typeof interrupted> {

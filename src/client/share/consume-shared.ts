@@ -65,7 +65,7 @@ class ShareRun {
     const permits = new Permits(concurrency)
     const retries = new RetryAllowance(concurrency)
     const runner = this.#runner = runnerOf(options, rules.policy, signals.expired)
-    const attempts = new ShareAttempts(client, names, { ...rules, runner, handler, onError })
+    const attempts = new ShareAttempts(client, names, { ...rules, runner, handler, onError, refuse: signals.refuse })
     this.#expired = signals.expired
     this.#heartbeats = cluster.apart()
     const prepare = clusterFollower(client.router, options)

@@ -56,10 +56,11 @@ export class ShareAttempts {
     const running = lock.attempt = new MessageAttempt(this.#options, delivery.postponements, delivery.expiresMs)
     try {
       await handler(this.#original(delivery), running)
+      running.requireFinished()
     } catch (error) {
       const { signal } = running
       const isInterrupted = signal.aborted || !lock.isHeld
-      if (!(isInterrupted && isErrorNamed(error, 'AbortError'))) onError(error)
+      if (!(isInterrupted && (error === signal.reason || isErrorNamed(error, 'AbortError')))) onError(error)
       if (running.postponedMs() === undefined) {
         return isInterrupted ? AcknowledgeType.giveBack : await this.#fail(delivery, error, signal)
       }

@@ -48,7 +48,7 @@ export interface ShareConsumerOptions<Key = Buffer, Value = Buffer> extends Dese
    */
   readonly backOff?: Duration | MessageBackOff | undefined
   /**
-   * How long a handler may run; unlimited by default. Its `cutoff` is then aborted, and the attempt fails if it throws.
+   * How long a handler may run; unlimited by default. Its `cutoff` is then aborted, and the attempt has failed.
    * A handler that keeps running is abandoned 1 s later, or after the lock duration (30 s) in an ordered group.
    */
   readonly timeout?: Duration | undefined
@@ -68,7 +68,7 @@ export interface ShareConsumerOptions<Key = Buffer, Value = Buffer> extends Dese
   readonly onError?: ((error: unknown) => void) | undefined
 }
 
-/** Options of `shareConsumer.run`. */
+/** Options of `shareConsumer.forEach`. */
 export interface ShareRunOptions extends CallOptions {
   /** The maximum number of messages that are processed concurrently; 1 by default. */
   readonly concurrency?: number | undefined
@@ -90,7 +90,7 @@ const optionNames = [
 const advice = new Map([
   ['retry', 'a share consumer has retries and backOff'],
   ['initialDelay', 'a share consumer has backOff'],
-  ['concurrency', 'pass it to run']
+  ['concurrency', 'pass it to forEach']
 ])
 
 /**
@@ -122,9 +122,9 @@ export class ShareConsumer<Key = Buffer, Value = Buffer> {
    *
    * @throws RingMQError  UNSUPPORTED_VERSION if the brokers are not RingMQ, or INVALID_CONFIG if the group
    *   has members that use another `orderBy` or `isolation`
-   * @example await client.shareConsumer({ group: 'mails', topics: ['orders'] }).run(({ value }) => sendMail(value))
+   * @example await client.shareConsumer({ group: 'mails', topics: ['orders'] }).forEach(({ value }) => send(value))
    */
-  async run (
+  async forEach (
     work: ShareHandler<Key, Value>,
     options: ShareRunOptions = {}
   ): Promise<void> {
@@ -133,7 +133,10 @@ export class ShareConsumer<Key = Buffer, Value = Buffer> {
     requireWhole('concurrency', concurrency, 1)
     await this.#runs.run(async signals => {
       const [client, { consumeShared }] = await Promise.all([this.#load(), import('./consume-shared.ts')])
-      const typed = this.#deserializer.before<SharedMessage, MessageAttempt>((one, attempt) => attempt.run(work, one))
+      const typed = this.#deserializer.before<SharedMessage, MessageAttempt>(
+        (message, attempt) => attempt.run(work, message),
+        attempt => attempt.signal
+      )
       const handler = traced<AttemptHandler>(this.#options.group, typed, client.router.cluster)
       await consumeShared(client, { ...this.#options, handler, concurrency }, signals)
     }, { signal })

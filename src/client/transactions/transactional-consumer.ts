@@ -1,8 +1,8 @@
 /** The public API of the consumer that commits its output and its offsets in one transaction. */
 import type { CallOptions } from '../arguments.ts'
+import type { WorkContext } from '../attempts/contexts.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import type { AssignedTopic } from '../consumer/assignment.ts'
-import type { WorkContext } from '../consumer/reading.ts'
 import {
   checkCall,
   loopOptions,

@@ -1,7 +1,8 @@
 /** Passes each batch to a handler together with a transaction, which also commits the batch's offsets. */
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
-import type { Reading, ReadingWork, WorkContext } from '../consumer/reading.ts'
+import { type WorkContext, workContext } from '../attempts/contexts.ts'
+import type { Reading, ReadingWork } from '../consumer/reading.ts'
 import { RingMQError } from '../errors/error.ts'
 import { isGenerationError } from '../consumer/membership/generation.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
@@ -45,7 +46,7 @@ export class TransactionalWork implements ReadingWork {
   }
 
   async process ({ messages, next }: MessageBatch): Promise<void> {
-    const { generation, offsets, context } = this.#reading
+    const { generation, offsets, context, refuse } = this.#reading
     // A deserializer may wait for longer than a transaction can stay open.
     const work = await this.#prepare(messages, this.#reading.over)
     if (work === undefined) return
@@ -58,12 +59,13 @@ export class TransactionalWork implements ReadingWork {
         deadline = transaction.signal
         if (messages.length === 1) watchdog = new HandlerWatchdog(transaction, transactionMs)
         try {
-          await work(transaction, context)
+          await work(transaction, workContext({ cutoff: transaction.signal }, refuse))
+          transaction.signal.throwIfAborted()
         } finally {
           watchdog?.end()
         }
         await transaction.sendOffsets(generation, next.map(offset => offsets.finished.listedIn(offset)))
-      }, context.abandoned)
+      }, context.cutoff)
     } catch (error) {
       const isLate = deadline?.aborted === true && error === deadline.reason
       // An abort can also be a timeout: if the event loop was blocked, the brokers' timer may have fired first.
@@ -77,7 +79,7 @@ export class TransactionalWork implements ReadingWork {
       }
       // If the transaction timed out and no single message is to blame, do not count that against the retry limit. The
       // next attempt may succeed with a smaller batch, or once an outage is over.
-      throw isLate ? new PassingFailure(error) : error
+      throw isLate && !context.cutoff.aborted ? new PassingFailure(error) : error
     }
     this.#size.succeeded(messages.length)
   }

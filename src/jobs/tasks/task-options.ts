@@ -126,7 +126,10 @@ export interface TaskOptions<T, Result = unknown, Progress = unknown, Read = Jso
    * an hour. Jitter adds up to a quarter. A function chooses each delay itself, and gets no jitter.
    */
   readonly backOff?: Duration | BackOffFunction | undefined
-  /** How long a handler may run; `'1h'` by default. It may take longer than the job's TTR, which is extended. */
+  /**
+   * How long a handler may run; `'1h'` by default. Its `cutoff` is then aborted, and the attempt has failed. It may be
+   * longer than the job's TTR, which is extended.
+   */
   readonly timeout?: Duration | undefined
   /** Called when the task has buried a job. */
   readonly onGiveUp?: GiveUpListener<Job> | undefined

@@ -16,7 +16,7 @@ export async function blockGroup (t: Test, client: RingMQ, key: string, partitio
   }
   const stopping = new AbortController()
   const options = { group: 'accounts', topics: [topic], orderBy: 'key', onError: () => {} } as const
-  const running = client.shareConsumer(options).run(async ({ offset }) => {
+  const running = client.shareConsumer(options).forEach(async ({ offset }) => {
     if (offset === 1) throw new Error(`the handler fails for ${key}`)
   }, { signal: stopping.signal })
   const stop = async (): Promise<void> => {

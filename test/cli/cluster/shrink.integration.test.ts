@@ -25,9 +25,7 @@ t.test('consumer groups, share groups, transactions and jobs do not stand in the
       client.shareConsumer({ group: 'mails', ...options })
     ]) {
       const got: string[] = []
-      const running = consumer.run(given => {
-        got.push(...[given].flat().map(({ value }) => String(value)))
-      })
+      const running = consumer.forEach(message => got.push(String(message.value)))
       await until(() => got.includes(value))
       await consumer.close()
       await running

@@ -123,7 +123,7 @@ t.test('the command and the HTTP API skip a message, or say why not', async t =>
   await admin.createTopic({ name: topic, partitions: 1 })
   await client.producer().sendBatch(Array.from({ length: 120 }, (_, i) => ({ topic, key: `${i % 60}`, value: 'x' })))
   await using consumer = client.shareConsumer({ group: topic, topics: [topic], orderBy: 'key', onError: () => {} })
-  const running = consumer.run(() => Promise.reject(new Error(key)), { concurrency: 60 })
+  const running = consumer.forEach(() => Promise.reject(new Error(key)), { concurrency: 60 })
   await until(async () => (await json('group keys invoices').catch(() => {}))?.keys[49]?.lastError != null)
   const { stdout } = await run('group keys invoices')
   t.match(stdout, /and 10 more keys\nlast error at offset 0 of invoices\/0 and 49 more: "Error: anna\\u001b/)
@@ -165,7 +165,7 @@ t.test('parked messages are counted', async t => {
     orderBy: 'key',
     onError: () => {}
   })
-  const running = consumer.run(() => Promise.reject(new Error('the handler fails')))
+  const running = consumer.forEach(() => Promise.reject(new Error('the handler fails')))
   await until(async () =>
     /parked in flood\/0: 10,?099 messages of 1 key/.test((await run('group keys flooded')).stdout)
   )

@@ -203,12 +203,12 @@ t.test('a share consumer names its role, which suffices for settings, dead lette
   await using client = new RingMQ({ brokers: broker.address, ...folder.login('packer', 'pass word') })
   const options = { group: 'packing', topics: ['parcels'], orderBy: 'key', retries: 0, onError: () => {} } as const
   const consumer = client.shareConsumer(options)
-  await t.rejects(consumer.run(() => {}), { message: /DescribeConfigs on group "packing".*role share-consumer/ })
+  await t.rejects(consumer.forEach(() => {}), { message: /DescribeConfigs on group "packing".*role share-consumer/ })
   await succeed(`acl grant --role share-consumer ${resources} --topic letters`)
   await succeed('acl revoke --role share-consumer --user packer --topic letters --group packing')
   let calls = 0
   const denied = t.rejects(
-    consumer.run(() => {
+    consumer.forEach(() => {
       if (++calls === 1) throw new Error('no box')
     }),
     { message: /access denied/ }

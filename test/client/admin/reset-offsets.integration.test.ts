@@ -51,7 +51,7 @@ t.test('a share group', async t => {
   const reset = () => client.admin().resetOffsets(group.group, { topic, to: { offset: 1 } })
   for (const expected of [[0, 1, 2], [1, 2]]) {
     const [consumer, seen] = [client.shareConsumer(group), new Set<number>()]
-    const running = consumer.run(({ offset }) => seen.add(offset))
+    const running = consumer.forEach(({ offset }) => seen.add(offset))
     await until(() => seen.size === expected.length)
     await t.rejects(reset(), { code: 'NON_EMPTY_GROUP' })
     await Promise.all([consumer.close(), running])
@@ -67,7 +67,7 @@ t.test('`share` prepares a new share group, and refuses a consumer group', async
     client.admin().resetOffsets(name, { topic, to: { offset: 1 }, ...more })
   t.strictSame(await reset(group.group, { share: true }), [{ topic, partition: 0, before: null, after: 1 }])
   const seen: number[] = []
-  client.shareConsumer({ ...group, orderBy: 'key' }).run(({ offset }) => seen.push(offset))
+  client.shareConsumer({ ...group, orderBy: 'key' }).forEach(({ offset }) => seen.push(offset))
   await until(() => seen.length >= 2)
   t.strictSame(seen.sort(), [1, 2])
   await reset('plain', {})

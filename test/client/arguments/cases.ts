@@ -228,7 +228,7 @@ export const clientCases: Cases<ClientScene> = {
     sendOne({ key: 'anna' }),
     async ({ other, topic }) => {
       const consumer = other.shareConsumer({ group: topic, topics: [topic], orderBy: 'key' })
-      await consumer.run((_, { postpone }) => {
+      await consumer.forEach((_, { postpone }) => {
         consumer.close()
         return postpone('1h')
       })
@@ -239,7 +239,7 @@ export const clientCases: Cases<ClientScene> = {
     sendOne({ partition: 0 }),
     async ({ other, topic }) => {
       const consumer = other.shareConsumer({ group: topic, topics: [topic], onError: () => {} })
-      await consumer.run(() => {
+      await consumer.forEach(() => {
         consumer.close()
         throw new Error('the handler fails')
       })
@@ -389,7 +389,7 @@ export const storeNothing: Readonly<Record<string, readonly string[]>> = {
   Consumer: ['run', 'forEach'],
   TransactionalConsumer: ['run', 'forEach'],
   RetryingConsumer: ['forEach'],
-  ShareConsumer: ['run'],
+  ShareConsumer: ['forEach'],
   Reader: ['fetch', 'seek'],
   Table: ['get', 'has', 'forEach'],
   DeadLetters: ['list', 'withDeserializers'],

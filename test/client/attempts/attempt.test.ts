@@ -26,7 +26,7 @@ function start (t: Test, onGiveUp?: GroupListeners['onGiveUp'], postponements = 
   const expiry = new AbortController()
   const rules = { retries: 3, waits: checkedBackOff(backOffMs, 30) }
   const runner = runnerOf({ group: 'g', onError: error => errors.push(error), onGiveUp }, rules, expiry.signal)
-  const attempt = new MessageAttempt({ runner, limit }, postponements)
+  const attempt = new MessageAttempt({ runner, limit, refuse: () => {} }, postponements)
   let context!: MessageContext
   const ended = attempt.run((_, given) => (context = given) && never(), message) as Promise<void>
   t.teardown(() => {

@@ -56,7 +56,7 @@ const rows: Record<string, Row> = {
     attempts: [1, 2, 3],
     isGivenUp: true
   },
-  'returns after its timeout': { handler: (_, context) => timedOut(context), attempts: [1] },
+  'returns after its timeout': { handler: (_, context) => timedOut(context), attempts: [1, 2, 3], isGivenUp: true },
   'finds bad data after its timeout': {
     handler: (_, context) => timedOut(context).then(() => fail(new PermanentError('bad'))),
     attempts: [1],

@@ -45,7 +45,7 @@ async function start (stage: Stage, kind: Kind, options: Options, handler: Handl
   const consumer = kind === 'none' || kind === 'key'
     ? stage.client.shareConsumer({ ...common, ...options, orderBy: kind })
     : stage.client.retryingConsumer({ ...common, ...options, sessionTimeout: graceMs, retry: { mode: kind } })
-  const ended = 'run' in consumer ? consumer.run(work, { concurrency }) : consumer.forEach(work, { concurrency })
+  const ended = consumer.forEach(work, { concurrency })
   return async (): Promise<void> => await consumer.close().then(() => ended)
 }
 

@@ -152,7 +152,7 @@ export class Service {
     const mode = this.kind === 'retrying consumer' ? 'later' : 'wait'
     this.#runs.push(
       this.kind === 'share consumer'
-        ? client.shareConsumer({ ...common, orderBy: 'key' }).run(handler, run)
+        ? client.shareConsumer({ ...common, orderBy: 'key' }).forEach(handler, run)
         : client.retryingConsumer({ ...common, retry: { mode } }).forEach(handler, run)
     )
   }

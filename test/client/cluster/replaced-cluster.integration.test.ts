@@ -77,7 +77,7 @@ t.test('after a restore, nothing skips the messages that reuse offsets', async t
     client.consumer({ ...optionsOf('consumer'), groupProtocol: 'consumer' }).forEach(note('consumer')),
     client.retryingConsumer(optionsOf('retrying')).forEach(note('retrying')),
     client.transactionalConsumer(optionsOf('transactional')).forEach(note('transactional')),
-    client.shareConsumer(optionsOf('share')).run(share, { concurrency: 4 })
+    client.shareConsumer(optionsOf('share')).forEach(share, { concurrency: 4 })
   ]
   await haveSeen('lost')
   await client.producer().sendBatch(Array.from({ length: 50 }, () => ({ topic: 'long', value: 'lost' })))

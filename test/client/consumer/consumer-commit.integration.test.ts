@@ -186,3 +186,37 @@ t.test('a group that begins with new messages misses none of them when its parti
   await read(1)
   t.same(seen, ['new'])
 })
+
+for (const commitsEach of [true, false]) {
+  t.test(`with order by key, a manual commit passes no unfinished message (each commits: ${commitsEach})`, async t => {
+    const { client, raw } = await openNumbers(t)
+    await put(raw, ['a:', 'b:', 'c:', 'd:'])
+    const consumer = client.consumer({ ...group, commit: 'manual' })
+    const [slow, ended] = [Promise.withResolvers<void>(), new Set<number>()]
+    const running = consumer.forEach(async ({ topic, partition, offset }) => {
+      if (offset === 1) await slow.promise
+      else await until(() => offset === 0 || ended.has(0))
+      if (offset === 2 || (commitsEach && offset < 2)) await consumer.commitOffset(topic, partition, offset + 1)
+      ended.add(offset)
+    }, { concurrency: 4, orderBy: 'key' })
+    await until(() => ended.size === 3)
+    t.same(await committedBy(raw), [1])
+    slow.resolve()
+    await Promise.all([consumer.close(), running])
+    t.same(await committedBy(raw), [3], 'the rest follows, but no more than the program has asked for')
+  })
+}
+
+t.test('a handler that was cut off cannot commit', async t => {
+  const { client, raw } = await openNumbers(t)
+  await put(raw, ['a', 'b'])
+  const consumer = client.consumer({ ...group, commit: 'manual' })
+  const committed = Promise.withResolvers<void>()
+  consumer.run(async (_messages, { cutoff, commit }) => {
+    cutoff.addEventListener('abort', () => committed.resolve(commit()))
+    consumer.close({ timeout: 0 })
+    await committed.promise
+  })
+  await t.rejects(committed.promise, { code: 'CLOSED' })
+  t.same(await committedBy(raw), [-1])
+})

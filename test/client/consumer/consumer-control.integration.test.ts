@@ -9,9 +9,9 @@ for (const commit of ['auto', 'manual'] as const) {
     await put(raw, numbers(4), 0)
     const seen: string[] = []
     const consumer = client.consumer({ ...group, commit })
-    const running = consumer.forEach(({ value }, { signal }) => {
+    const running = consumer.forEach(({ value }, { cutoff }) => {
       if (seen.push(String(value)) === 2) consumer.pause('numbers', 0)
-      t.notOk(signal.aborted)
+      t.notOk(cutoff.aborted)
     })
     await until(() => seen.length >= 2)
     await put(raw, ['other'], 1)

@@ -89,9 +89,9 @@ t.test('a portion that is too much for a transaction comes again in smaller ones
   await put(raw, numbers(16))
   const batches: string[][] = []
   const consumer = client.transactionalConsumer({ ...group, timeout: '1s', retries: 0 })
-  const running = consumer.run(async (messages, { signal }) => {
+  const running = consumer.run(async (messages, _transaction, { cutoff }) => {
     batches.push(valuesOf(messages))
-    if (messages.length === 16) await once(signal, 'abort')
+    if (messages.length === 16) await once(cutoff, 'abort')
   })
   await until(async () => (await committedBy(raw))[0] === 16)
   await Promise.all([consumer.close(), running])

@@ -66,7 +66,7 @@ const kinds: Record<string, (options: Options, see: See) => Started> = {
     started(client.transactionalConsumer({ ...options, ...strict }), one => one.forEach(see)),
   retrying: (options, see) => started(client.retryingConsumer({ ...options, ...strict }), one => one.forEach(see)),
   share: (options, see) =>
-    started(client.shareConsumer({ ...options, retries: 0, orderBy: 'key' }), one => one.run(see))
+    started(client.shareConsumer({ ...options, retries: 0, orderBy: 'key' }), one => one.forEach(see))
 }
 const stop = ({ consumer, running }: Started): Promise<unknown> => Promise.all([consumer.close(), running])
 

@@ -178,9 +178,9 @@ t.test('faults of single groups', async t => {
   t.test('a handler beyond the rebalanceTimeout costs the member all partitions', async t => {
     const { client, send, member, start } = await openScene(t, address)
     const slow = member()
-    client.consumer({ ...slow.options, rebalanceTimeout: 500 }).forEach(async (message, { abandoned }) => {
+    client.consumer({ ...slow.options, rebalanceTimeout: 500 }).forEach(async (message, { cutoff }) => {
       await slow.note(message)
-      await until(() => abandoned.aborted && next.seen.length === 2)
+      await until(() => cutoff.aborted && next.seen.length === 2)
     }, { concurrency: 2 })
     await send('a')
     await slow.sees('0a', '1a')

@@ -223,7 +223,10 @@ const interruptionOf = watchInterruptions(t, { MessageAttempt, PartitionHandlers
 for (const kind of ['consumer', 'retryingConsumer'] as const) {
   const run = (consumer: any, handle: (message: any, context: any) => unknown): Promise<void> =>
     kind === 'consumer'
-      ? consumer.forEach(handle, { concurrency: 4, orderBy: 'key' })
+      ? consumer.forEach(
+        (message: object, context: object) => handle(message, { signal: interruptionOf(context) }),
+        { concurrency: 4, orderBy: 'key' }
+      )
       : consumer.forEach((message: object) => handle(message, { signal: interruptionOf(message) }), { concurrency: 4 })
 
   t.test(`a ${kind} that closes on the report of a loss still commits its return`, async t => {
@@ -321,7 +324,8 @@ t.test('a consumer that closes before it finds the start reports the loss, and l
   })
   const codes: string[] = []
   const consumer = client.consumer({ ...group, onError: (error: any) => codes.push(error.code) })
-  const running = consumer.forEach(async (_, { signal }) => {
+  const running = consumer.forEach(async (_, context) => {
+    const signal = interruptionOf(context)
     if (handled++ === 0) await setTimeout(600_000, undefined, { signal }).catch(() => signal.throwIfAborted())
   }, { concurrency: 4, orderBy: 'key' })
   await until(() => handled === 10 && refused > 0)

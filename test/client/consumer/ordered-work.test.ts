@@ -65,8 +65,8 @@ t.test('whatever the messages take', async t => {
       const begun = new Map<string, number>()
       const generation = {} as Generation
       const never = new AbortController().signal
-      const offsets = new AssignmentOffsets(member, generation, { commits: true, onError: () => {} }, never)
-      const context = { signal: over.signal, abandoned: never }
+      const offsets = new AssignmentOffsets(member, generation, { commits: true, onError: () => {} }, never, never)
+      const context = { cutoff: never }
       const reading = {
         generation,
         member,
@@ -74,7 +74,9 @@ t.test('whatever the messages take', async t => {
         offsets,
         context,
         turns: new EventLoopTurns(),
+        ending: over.signal,
         over: over.signal,
+        refuse: () => {},
         expired: never,
         waiting: new WaitingRetries(),
         isPaused: () => false,

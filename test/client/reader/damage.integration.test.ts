@@ -78,7 +78,7 @@ for (const [name, open] of Object.entries(reporters)) {
     const errors: unknown[] = []
     const consumer = open(error => errors.push(error))
     const handler = slowly(({ value }) => seen.push(String(value)))
-    const running = 'run' in consumer ? consumer.run(handler) : consumer.forEach(handler)
+    const running = consumer.forEach(handler)
     await until(() => errors.length > 0 && seen.length >= intact.length)
     await consumer.close()
     await running
@@ -91,7 +91,7 @@ t.test('a share group continues after a reset', async t => {
   t.equal((await skip('share')).code, 0)
   const { promise, resolve } = Promise.withResolvers<string>()
   await using consumer = client.shareConsumer(member('share'))
-  consumer.run(({ value }) => resolve(String(value)))
+  consumer.forEach(({ value }) => resolve(String(value)))
   t.equal(await promise, 'later')
 })
 

@@ -18,9 +18,7 @@ for (const kind of ['retryingConsumer', 'shareConsumer'] as const) {
     })
     const handled = Promise.withResolvers<string>()
     const work = ({ value }: { value: Buffer | null }): void => handled.resolve(String(value))
-    const running = kind === 'shareConsumer'
-      ? client.shareConsumer(group).run(work)
-      : client.retryingConsumer(group).forEach(work)
+    const running = client[kind](group).forEach(work)
     const hasJoined = async (): Promise<boolean> =>
       (await other.admin().getGroupInfo(group.group))?.members?.length === 1
     await Promise.race([running, until(hasJoined, 'the consumer has joined')])

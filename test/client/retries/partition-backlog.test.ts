@@ -5,7 +5,9 @@ import { PartitionHandlers } from '../../../src/client/consumer/partition-handle
 import { PartitionBacklog } from '../../../src/client/retries/partition-backlog.ts'
 
 const { signal } = new AbortController()
-const handlers = new PartitionHandlers({ context: { signal, abandoned: signal }, over: signal, expired: signal })
+const handlers = new PartitionHandlers(
+  { context: { cutoff: signal }, ending: signal, over: signal, expired: signal } as never
+)
 
 t.test('the next owner gets exactly the messages that are left', async t => {
   const partition = { topic: 'orders', partition: 0 }

@@ -84,8 +84,7 @@ for (const kind of ['shareConsumer', 'retryingConsumer'] as const) {
     t.teardown(() => correctSystemClock(0))
     const options = { group: stage.name, topics: [stage.name], retries: 1, backOff: '1ms', onError: () => {} } as const
     const fail = (): Promise<never> => Promise.reject(new Error('no'))
-    if (kind === 'shareConsumer') stage.client.shareConsumer(options).run(fail)
-    else stage.client.retryingConsumer(options).forEach(fail)
+    stage.client[kind](options).forEach(fail)
     await until(async () => (await stage.deadLetters()).length > 0)
     t.match(await stage.deadLetters(), [{ attempts: 2 }])
   })

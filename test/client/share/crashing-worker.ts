@@ -5,7 +5,7 @@ import { RingMQ } from '../../../src/client/index.ts'
 
 const [brokers, name, ms] = process.argv.slice(2) as [string, string, string?]
 const consumer = new RingMQ({ brokers }).shareConsumer({ group: name, topics: [name], orderBy: 'none', retries: 0 })
-await consumer.run(async ({ value }) => {
+await consumer.forEach(async ({ value }) => {
   if (String(value) === 'hangs') await new Promise(() => {})
   if (ms !== undefined) await sleep(Number(ms))
   if (String(value) === '7') process.kill(process.pid, 'SIGKILL')

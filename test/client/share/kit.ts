@@ -49,7 +49,7 @@ export class Stage {
     })
     const closed = new AbortController()
     const closing = AbortSignal.any([closed.signal, this.#ended.signal])
-    const ended = consumer.run((message, context) => {
+    const ended = consumer.forEach((message, context) => {
       this.seen.push(`${message.value}/${message.attempt}`)
       return handler(message, context, closing)
     }, { concurrency })

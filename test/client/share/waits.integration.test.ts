@@ -60,14 +60,15 @@ test('a timeout fails the attempt, and a dead letter claims no time of a first f
 test('the key of a handler that overruns its timeout waits for it', async (t, stage) => {
   await stage.lockFor(hourMs)
   await stage.send(['a1', 'a2'])
-  stage.start({ timeout: '20ms', concurrency: 2 }, async ({ offset }, { cutoff }) => {
-    if (offset > 0) return
+  stage.start({ timeout: '20ms', concurrency: 2 }, async ({ offset, attempt }, { cutoff }) => {
+    if (offset > 0 || attempt > 1) return
     await once(cutoff, 'abort')
     await sleep(1200)
     stage.seen.push('returned')
   })
   await stage.saw('a2/1')
-  t.same([stage.seen, stage.errors], [['a1/1', 'returned', 'a2/1'], []])
+  t.same(stage.seen, ['a1/1', 'returned', 'a1/2', 'a2/1'])
+  t.match(stage.errors, [{ code: 'TIMEOUT' }])
 })
 
 test('a handler that never ends is abandoned, and frees its permit', async (t, stage) => {

@@ -269,7 +269,7 @@ t.test('one thread', async t => {
     const handled: number[] = []
     const settings = { orderBy: 'key', start: 'earliest', retries: 1, backOff: '10ms', onError: () => {} } as const
     const consumer = client.shareConsumer({ group: 'workers', topics: ['shared'], ...settings })
-    const running = consumer.run(({ value, attempt }) => {
+    const running = consumer.forEach(({ value, attempt }) => {
       const n = Number(String(value))
       if (n === 7 || (n === 3 && attempt === 1)) throw new Error('failed')
       handled.push(n)

@@ -116,11 +116,11 @@ const safe = [
   'hasCode(thrown, "TIMEOUT", "NOT_CONTROLLER") && is<boolean>()(thrown.canRetry)',
   'hasCode(error, "TIMEOUT") || is<mq.RingMQError>()(error)',
   'producer.send({ ...message, delay: asDuration(process.env.DELAY) })',
-  ...[['consumer', 'forEach'], ['retryingConsumer', 'forEach'], ['shareConsumer', 'run']].map(([name, start]) =>
+  ...[['consumer', 'forEach'], ['retryingConsumer', 'forEach'], ['shareConsumer', 'forEach']].map(([name, start]) =>
     `client.${name}({ ...ofGroup, deserializers: { value: parse } })` +
     `.${start}(skipTombstones(async ({ value, offset }, context) => is<number>()(context && value.id + offset)))`
   ),
-  ...[['retryingConsumer', 'forEach'], ['shareConsumer', 'run']].flatMap((
+  ...[['retryingConsumer', 'forEach'], ['shareConsumer', 'forEach']].flatMap((
     [name, start]
   ) => [
     `client.${name}(ofGroup).${start}((_, context) => is<mq.MessageContext>()(context))`,

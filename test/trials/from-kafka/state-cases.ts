@@ -88,7 +88,7 @@ export async function movesState (t: Test, kafka: KafkaCluster, security: Securi
     const [first, firstShared] = [Promise.withResolvers<number>(), Promise.withResolvers<number>()]
     reader.consumer({ group, topics: [topic] }).forEach(({ offset }) => first.resolve(offset)).catch(first.reject)
     owner.shareConsumer({ group: shareGroup, topics: [topic] })
-      .run(({ offset }) => firstShared.resolve(offset)).catch(firstShared.reject)
+      .forEach(({ offset }) => firstShared.resolve(offset)).catch(firstShared.reject)
     t.strictSame(await Promise.all([first.promise, firstShared.promise]), [1, 2])
     for (const filter of [lockout, { principal: 'User:state-reader' }]) await admin.deleteAcls(filter)
     await admin.deleteUser('state-reader')

@@ -29,7 +29,7 @@ export interface Host {
   connect(): Sdk.RingMQ
   sleep(ms: number, signal?: AbortSignal): Promise<void>
   /** Returns the signal that a stop or rebalance aborts, for a message of a retrying or share consumer. */
-  interruptionOf(message: object): AbortSignal
+  interruptionOf(message: object): AbortSignal | undefined
   /** Lets the SDK repeat the warnings that it gives only once in a process. */
   forgetWarnings(): void
   /** Ends the network's occasional long delays, for a program whose model needs exact times. */

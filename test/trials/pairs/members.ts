@@ -10,6 +10,7 @@ import type {
 import type { GroupHistory, Handling, History, Member } from './history.ts'
 import type { Host } from './host.ts'
 import { pattern, postponeMs, type Reaction, type TopicName } from './program.ts'
+import { withForEach } from '../../support/share-for-each.ts'
 
 /** A transactional consumer sends the index of each of its calls to this topic, with its group as the key. */
 export const receiptTopic = 'receipts'
@@ -109,7 +110,8 @@ export class Members {
       await this.#react(running, [message], this.#begin(running, [message]), context)
     if (kind === 'share') {
       const topics = group.topics as TopicName[]
-      return await client.shareConsumer({ ...common, ...policy, topics, orderBy }).run(handle, { concurrency })
+      const consumer = withForEach(client.shareConsumer({ ...common, ...policy, topics, orderBy }))
+      return await consumer.forEach(handle, { concurrency })
     }
     if (kind === 'retrying') {
       const retry = given({ mode, initialDelay, maxDelay, maxRetries })
@@ -177,9 +179,9 @@ export class Members {
       return await context.postpone(postponeMs)
     }
     const hangs = reaction === 'hang' && timeout !== undefined
-    const signal = 'signal' in context
-      ? context.signal
-      : AbortSignal.any([context.cutoff, host.interruptionOf(message)])
+    const signal = !('cutoff' in (context as object))
+      ? Reflect.get(context, 'signal') as AbortSignal
+      : AbortSignal.any([context.cutoff, host.interruptionOf(message) ?? context.cutoff])
     if (hangs) await host.sleep(10 * timeout, signal)
     else await host.sleep(reaction === 'slow' || reaction === 'slow-throw' ? slowMs : quickMs)
     if (reaction === undefined || reaction === 'slow' || (hangs && !signal.aborted)) return end('done')

@@ -5,6 +5,7 @@ import type { JobQueue } from '../../../src/jobs/index.ts'
 import { sleep } from '../../support/cluster-client.ts'
 import { until } from '../../support/until.ts'
 import type { Package } from '../../compat/kit/installation.ts'
+import { withForEach } from '../../support/share-for-each.ts'
 
 const partitions = 6
 const topics = ['messages', 'debits', 'credits', 'shared']
@@ -60,8 +61,8 @@ export class Load {
     ]
     const onError = (error: unknown): number => this.#reports.push(String(error))
     this.#readers = [
-      client.shareConsumer({ group: 'sharing', topics: ['shared'], onError })
-        .run(({ value }) => {
+      withForEach(client.shareConsumer({ group: 'sharing', topics: ['shared'], onError }))
+        .forEach(({ value }) => {
           this.#handled.shares.push(Number(value))
         }, { concurrency: 10 }),
       this.#work('worked')

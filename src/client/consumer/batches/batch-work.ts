@@ -3,7 +3,8 @@
  * program commits them.
  */
 import { unlessAborted } from '../../arguments.ts'
-import type { Reading, ReadingWork, WorkContext } from '../reading.ts'
+import { type WorkContext, workContext } from '../../attempts/contexts.ts'
+import type { Reading, ReadingWork } from '../reading.ts'
 import { partitionName } from '../finished-offsets.ts'
 import { isGenerationError } from '../membership/generation.ts'
 import type { MessageBatch } from '../../reader/message-feed.ts'
@@ -24,7 +25,7 @@ export interface BatchContext extends WorkContext {
   readonly commit: (last?: ConsumedMessage<unknown, unknown>) => Promise<void>
 }
 
-/** The handler of `consumer.run`. The messages count as processed when it resolves. */
+/** The handler of `consumer.run`. The messages count as processed when it resolves before `cutoff`. */
 export type BatchHandler<Key = Buffer, Value = Buffer> = (
   messages: ReadonlyArray<ConsumedMessage<Key, Value>>,
   context: BatchContext
@@ -56,7 +57,7 @@ export class BatchWork implements ReadingWork {
   }
 
   async process ({ messages, next }: MessageBatch): Promise<void> {
-    const { context, expired, offsets, generation, generation: { version } } = this.#reading
+    const { context: { cutoff }, expired, refuse, offsets, generation, generation: { version } } = this.#reading
     const earlier = this.#isFirstBatch ? offsets.uncommitted.filter(one => generation.keeps(one)) : []
     this.#isFirstBatch = false
     for (const offset of [...earlier, ...next]) this.#delivered.set(partitionName(offset), offset)
@@ -70,11 +71,13 @@ export class BatchWork implements ReadingWork {
     }
     const beganMs = this.#size.begin()
     try {
-      const outcome = await unlessAborted(expired, async () => await this.#work(messages, { ...context, commit }))
+      const context = workContext({ cutoff, commit }, refuse)
+      const outcome = await unlessAborted(expired, async () => await this.#work(messages, context))
+      cutoff.throwIfAborted()
       if (outcome !== notDone) await (this.#background?.advance(next, beganMs) ?? offsets.advance(next))
     } catch (error) {
       this.#failure = error
-      if (context.abandoned.aborted || isGenerationError(error)) this.#size.lost()
+      if (cutoff.aborted || isGenerationError(error)) this.#size.lost()
       throw error
     }
     this.#size.succeeded(messages.length)
@@ -90,7 +93,7 @@ export class BatchWork implements ReadingWork {
 
   async #commit (offsets: readonly NextOffset[]): Promise<void> {
     if (offsets.length === 0) return
-    await this.#reading.offsets.commit(offsets)
+    await this.#reading.offsets.commitForProgram(offsets)
     for (const next of offsets) {
       if (this.#delivered.get(partitionName(next)) === next) this.#delivered.delete(partitionName(next))
     }

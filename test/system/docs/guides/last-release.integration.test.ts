@@ -26,8 +26,26 @@ interface Break {
 
 // Each release empties these three lists, whose keys are paths in the last release.
 
+const forEach: Break = { step: '`ShareConsumer.run`', edits: { '.run(': '.forEach(' } }
+const cutoff: Break = {
+  step: 'Handlers get no `signal` or `abandoned`',
+  edits: {
+    'tx, { signal }': 'tx, { cutoff }',
+    'catchUp({ signal })': 'catchUp({ signal: cutoff })',
+    'abandoned }': 'cutoff }'
+  }
+}
+
 /** What fails with today's package. */
 const breaks: Readonly<Record<string, Break>> = {
+  'docs/guides/failure-policy.md': forEach,
+  'docs/guides/share-groups.md': forEach,
+  'docs/guides/stopping.md': forEach,
+  'docs/guides/webhooks.md': forEach,
+  'docs/guides/transactions.md': cutoff,
+  'examples/services/group.mjs': cutoff,
+  'examples/services/transactions.mjs': cutoff,
+  'examples/word-count.mjs': cutoff,
   'README.md': {
     step: '`--security off` to stay open',
     edits: { 'ringmq broker --': 'ringmq broker --security off --' }
@@ -43,6 +61,9 @@ const options: Readonly<Record<string, GuideOptions>> = {}
 
 /** What has changed but needs what this test lacks, such as Java or an earlier page, with the reason why it still works. */
 const notRun: Readonly<Record<string, string>> = {
+  'examples/services/group.mjs': "with the step, it is today's example",
+  'examples/services/transactions.mjs': "with the step, it is today's example",
+  'examples/word-count.mjs': "with the step, it is today's example",
   'README.md': "only its command for Docker has changed, and with the step it is that of today's README",
   'docs/security/clients.md': "with the step, its commands are those of today's page",
   'docs/guides/consumer-groups.md': 'its commands are unchanged, and one no longer prints when the offsets expire',

@@ -251,7 +251,7 @@ for (const value of ['{ broken', '20', '30']) await producer.send({ topic: 'paym
 console.log('sent')
 
 await client.shareConsumer({ group: 'accounts', topics: ['payments'], orderBy: 'key' })
-  .run(async message => JSON.parse(String(message.value)))
+  .forEach(async message => JSON.parse(String(message.value)))
 END
 true`
 

@@ -74,7 +74,7 @@ async function startWorkers (rig: Rig, queue: Queue, client: Client): Promise<()
 
 function startSdkWorker (rig: Rig, { name, file }: Queue, worker: string): { close(): Promise<void> } {
   const consumer = rig.connect(rig.brokers).shareConsumer({ group: name, topics: [name], orderBy: 'key' })
-  consumer.run(async ({ key, value, attempt }) => {
+  consumer.forEach(async ({ key, value, attempt }) => {
     const [number, workMs] = String(value).split(' ')
     file.append(worker, `start ${key} ${number} ${attempt}`)
     await sleep(Number(workMs))

@@ -91,7 +91,7 @@ export async function readShared ({ brokers, topic, isolation, count }: Reading)
   const seen: Seen[] = []
   await new Promise((resolve, reject) => {
     setTimeout(resolve, readMsMax).unref()
-    client.shareConsumer({ group: randomUUID(), topics: [topic], isolation: ofSdk[isolation] }).run(message => {
+    client.shareConsumer({ group: randomUUID(), topics: [topic], isolation: ofSdk[isolation] }).forEach(message => {
       if (seen.push(seenOf(message)) === count) resolve(undefined)
     }, { concurrency: 500 }).catch(reject)
   })

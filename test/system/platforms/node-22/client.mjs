@@ -51,7 +51,7 @@ test('a share consumer retries a message before the next one with its key', asyn
   const seen = []
   const stop = new AbortController()
   const consumer = client.shareConsumer({ group: 'packers', topics: ['parcels'], orderBy: 'key', onError: () => {} })
-  await consumer.run(({ value, attempt }) => {
+  await consumer.forEach(({ value, attempt }) => {
     if (seen.push(`${value}/${attempt}`) === 1) throw new Error('not yet')
     if (seen.length === 3) stop.abort()
   }, { signal: stop.signal, concurrency: 2 })

@@ -71,7 +71,7 @@ export const steps = {
   async share (client) {
     const topics = [await filledTopic(client, 100)]
     const consumer = client.shareConsumer({ group: unique('share'), topics, orderBy: 'key' })
-    await consumeAll(100, (handler, signal) => consumer.run(handler, { signal, concurrency: 10 }))
+    await consumeAll(100, (handler, signal) => consumer.forEach(handler, { signal, concurrency: 10 }))
   },
 
   async transaction (client) {
