@@ -15,7 +15,6 @@ import { invalidArgument, RingMQError } from './errors/error.ts'
 import { Lifecycle, type LifecycleSteps } from './lifecycle.ts'
 import { type Caller, currentJob, endCaller, LoopStop } from './loop-stop.ts'
 import { endsWithin, startTimer, untilAborted } from './timers.ts'
-import { warnOnce } from './warnings.ts'
 
 /** Options of `close`. */
 export interface CloseOptions {
@@ -255,8 +254,8 @@ export class Runs {
 
 /** Returns the timeout passed to `close`. `options` can be anything, because `close` may be an event listener. */
 function timeoutOf (options: CloseOptions | undefined): number {
-  // Do not warn about 0, because `close` receives that exit code when it is used as a `beforeExit` listener.
-  if ((parseDuration(options) ?? 0) > 0) warnOnce("close ignores a bare duration: write close({ timeout: '25s' })")
+  // 0 is the exit code that `close` receives when it is used as a `beforeExit` listener.
+  if ((parseDuration(options) ?? 0) > 0) throw invalidArgument('options', options, "an object: { timeout: '25s' }")
   if (!isPlainObject(options)) return Infinity
   requireKnownOptions(options, ['timeout'])
   const timeoutMs = options.timeout === undefined ? Infinity : durationMs(options.timeout)

@@ -21,15 +21,12 @@ function warningsOf (t: Test): string[] {
   return warnings
 }
 
-t.test('close warns once of a bare duration, but not of what a listener gets', async t => {
+t.test('close refuses a bare duration, but not what a listener gets', async t => {
   const { client } = await openNumbers(t)
-  const warnings = warningsOf(t)
   for (const argument of ['SIGTERM', 0, new Event('abort')]) await client.consumer(group).close(argument as never)
-  t.same(warnings, [])
-  await client.consumer(group).close('2s' as never)
-  t.match(warnings, [/close\(\{ timeout/])
-  await client.close(2000 as never)
-  t.equal(warnings.length, 1)
+  const refusal = { code: 'INVALID_ARGUMENT', message: /\{ timeout/ }
+  await t.rejects(client.consumer(group).close('2s' as never), refusal)
+  await t.rejects(client.close(2000 as never), refusal)
 })
 
 t.test('the durations of jobs that were probably meant in seconds are refused', async t => {

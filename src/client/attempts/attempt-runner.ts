@@ -1,16 +1,14 @@
 /** What follows the attempts of a task, a share consumer or a retrying consumer: their waits, and their reports. */
 import { setMaxListeners } from 'node:events'
 import { programClock } from '../../base/host/program-time.ts'
-import { isPlainObject } from '../../base/host/realms.ts'
 import { cryptoRandom } from '../../base/prng.ts'
-import { allowedDuration, type Duration, optionsProblem } from '../arguments.ts'
+import { allowedDuration, type Duration, requireKnownOptions } from '../arguments.ts'
 import { checkedDelay, requireUnit } from '../durations.ts'
 import { errorText } from '../errors/error-text.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
-import { TryAgainError } from '../errors/try-again-error.ts'
 import { sleep, startProgramTimer, untilAborted } from '../timers.ts'
 import { warn, warnOnce } from '../warnings.ts'
-import { type GiveUpListener, isPermanent, type RetryRules, waitMsAfter, type Waits } from './retry-rules.ts'
+import { type GiveUpListener, type RetryRules, waitMsAfter, type Waits } from './retry-rules.ts'
 
 export interface RunnerOptions<Subject> {
   /** Names the worker in warnings and errors: a task's topic, or `group NAME`. */
@@ -56,15 +54,7 @@ export class AttemptRunner<Subject> {
     const { worker, rules, onError } = this.#options
     const { subject, failures, error } = attempt
     const waitMs = waitMsAfter(rules, failures, error, cryptoRandom)
-    warnOfTryAgain(worker, error, 'call postpone')
-    if (waitMs === undefined) return undefined
-    if (isPermanent(error)) {
-      warnOnce(
-        `${worker} retries a message despite its PermanentError, because an ordered group gives up only if its ` +
-          'option retries is finite'
-      )
-    }
-    if (rules.waits.choose === undefined) return waitMs
+    if (waitMs === undefined || rules.waits.choose === undefined) return waitMs
     return await ask(rules.waits, attempt).catch(cause => {
       const message = `the backOff function of ${worker} failed, so the default applies: ${textOf(cause)}`
       onError(new RingMQError('BACK_OFF_FAILED', message, { cause }), subject)
@@ -74,16 +64,19 @@ export class AttemptRunner<Subject> {
   /** Returns the wait that a call of `postpone` asks for. @throws RingMQError  INVALID_ARGUMENT */
   postponementMs (delay: Duration | Date | undefined, postponements: number): number {
     const { worker, rules: { waits } } = this.#options
-    if (delay === undefined) {
-      warnOnce(`postpone was called without a delay in ${worker}, so it waits as after a first failure`)
-      return waitMsAfter({ retries: 1, waits }, 1, undefined, cryptoRandom)!
-    }
+    if (delay === undefined) return this.tryAgainMs(postponements)
     const delayMs = checkedDelay(delay, waits.daysMax)
     requireUnit('postpone', delay)
     if (delayMs === 0 && postponements >= spinsMax) {
       warnOnce(`a handler of ${worker} keeps calling postpone with 0 or a past date, so it runs again at once`)
     }
     return delayMs
+  }
+
+  /** Returns the wait after a `TryAgainError`, or a `postpone` without a delay. It grows like the back-off. */
+  tryAgainMs (postponements: number): number {
+    const { waits } = this.#options.rules
+    return waitMsAfter({ retries: Infinity, waits }, postponements + 1, undefined, cryptoRandom)!
   }
 
   /** Reports a failure that `onError` does not get, at a limited rate. */
@@ -116,22 +109,12 @@ export class AttemptRunner<Subject> {
 
 const textOf = (error: unknown): string => errorText(error, causeBytesMax)
 
-/** Reads the options of `postpone`. Anything else only warns, because earlier versions ignored a second argument. */
-export function holdsKey (options: unknown): boolean {
-  if (!isPlainObject(options)) return false
-  const problem = optionsProblem(options, ['holdKey'])
-  if (problem !== undefined) warnOnce(`postpone: ${problem.message}`)
-  const { holdKey = false } = options as { holdKey?: unknown }
+/** Reads the options of `postpone`. @throws RingMQError  INVALID_ARGUMENT */
+export function holdsKey (options: { readonly holdKey?: unknown } | undefined): boolean {
+  requireKnownOptions(options, ['holdKey'])
+  const holdKey = options?.holdKey ?? false
   if (typeof holdKey !== 'boolean') throw invalidArgument('holdKey', holdKey, 'true or false')
   return holdKey
-}
-
-export function warnOfTryAgain (worker: string, error: unknown, remedy: string): void {
-  if (!(error instanceof TryAgainError)) return
-  warnOnce(
-    `a TryAgainError from a handler of ${worker} counts as an ordinary failure, because it is meant for a consumer's ` +
-      `deserializers; to wait without using up a retry, ${remedy}`
-  )
 }
 
 /** Returns undefined if the attempt is interrupted before the function has answered. */

@@ -23,9 +23,10 @@ export interface MessageContext extends AttemptContext {
   /**
    * Has the message delivered again after a delay or at a date, at most 30 days ahead, with the same `attempt`. It uses
    * up no retry. The handler should return afterwards, because the consumer keeps the message until then. In a share
-   * consumer, it throws `INVALID_ARGUMENT` if the topic's retention could delete the message first.
+   * consumer, it throws `INVALID_ARGUMENT` if the topic's retention could delete the message first. Without a delay,
+   * the wait doubles with each postponement, as it does with each failure.
    */
-  readonly postpone: (delay: Duration | Date) => Promise<void>
+  readonly postpone: (delay?: Duration | Date) => Promise<void>
 }
 
 /**

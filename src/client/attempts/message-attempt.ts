@@ -5,9 +5,9 @@ import { exactDuration } from '../../base/text/units.ts'
 import type { Duration } from '../arguments.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { RingMQError } from '../errors/error.ts'
+import { TryAgainError } from '../errors/try-again-error.ts'
 import type { RunSignals } from '../runs.ts'
 import type { SharedMessage } from '../share/share-handler.ts'
-import { warnOnce } from '../warnings.ts'
 import { Attempt, lazySignal } from './attempt.ts'
 import { AttemptRunner, holdsKey } from './attempt-runner.ts'
 import type { MessageContext } from './contexts.ts'
@@ -66,7 +66,7 @@ export class MessageAttempt extends Attempt {
     const { limit } = this.#rules
     const context = this.contextOf<MessageContext>({
       cutoff: lazySignal,
-      postpone: (delay, options?: unknown) => this.#postpone(delay, options),
+      postpone: (delay, options?: object) => this.#postpone(delay, options),
       postponements: this.#postponements
     })
     this.#topic = message.topic
@@ -93,9 +93,13 @@ export class MessageAttempt extends Attempt {
     if (this.isAborted('cutoff') && this.#dueMs === undefined) throw this.signalOf('cutoff').reason
   }
 
-  /** Notes that the handler has ended, and returns the rest of the wait if it has asked for one. */
-  postponedMs (): number | undefined {
+  /** Notes that the handler has ended, and returns the rest of the wait if it has asked for one, also by its error. */
+  postponedMs (error?: unknown): number | undefined {
     this.hasReturned = true
+    if (error instanceof TryAgainError) {
+      const delayMs = this.#rules.runner.tryAgainMs(this.#postponements)
+      if (delayMs <= this.#expiresMs - systemClock.monotonicMs()) this.#dueMs ??= programClock.monotonicMs() + delayMs
+    }
     return this.#dueMs === undefined ? undefined : Math.max(0, Math.ceil(this.#dueMs - programClock.monotonicMs()))
   }
 
@@ -122,7 +126,7 @@ export class MessageAttempt extends Attempt {
   }
 
   /** It takes effect only when the handler has ended, or the key's next attempt could run beside it. */
-  #postpone (delay: Duration | Date, options: unknown): Promise<void> {
+  #postpone (delay: Duration | Date | undefined, options: object | undefined): Promise<void> {
     const delayMs = this.#rules.runner.postponementMs(delay, this.#postponements)
     if (holdsKey(options)) {
       throw new RingMQError('INVALID_ARGUMENT', "only tasks have holdKey; use a share consumer with orderBy: 'key'")
@@ -136,8 +140,10 @@ export class MessageAttempt extends Attempt {
           `raise retention.ms of topic ${this.#topic}`
       )
     }
-    if (this.hasReturned) warnOnce('postpone has no effect after its handler has ended; await the work that calls it')
-    else this.#dueMs ??= programClock.monotonicMs() + delayMs
+    if (this.hasReturned) {
+      throw new RingMQError('INVALID_ARGUMENT', 'postpone was called after its handler had ended; await that work')
+    }
+    this.#dueMs ??= programClock.monotonicMs() + delayMs
     return Promise.resolve()
   }
 }

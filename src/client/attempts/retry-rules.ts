@@ -30,8 +30,6 @@ export interface Waits<Subject> extends BackOff {
 export interface RetryRules<Subject> {
   readonly retries: number
   readonly waits: Waits<Subject>
-  /** Whether later messages must not overtake a failed one, unless the program has limited the retries. */
-  readonly isOrdered?: boolean
 }
 
 export const hourMs = 3_600_000
@@ -42,12 +40,12 @@ const retriesMax = 1000
  * @param failures  the failed attempts so far, including this one
  */
 export function waitMsAfter (
-  { retries, waits, isOrdered = false }: RetryRules<never>,
+  { retries, waits }: RetryRules<never>,
   failures: number,
   error: unknown,
   random: RandomSource
 ): number | undefined {
-  if (failures > retries || (isPermanent(error) && !(isOrdered && retries === Infinity))) return undefined
+  if (failures > retries || isPermanent(error)) return undefined
   return Math.min(Math.round(backOffMs(waits, failures, waits.hasJitter ? random : undefined)), waits.daysMax * dayMs)
 }
 

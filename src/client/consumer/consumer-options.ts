@@ -109,9 +109,7 @@ export interface TransactionalConsumerOptions<Key = Buffer, Value = Buffer>
   readonly partitioner?: Partitioner | PartitionFunction | undefined
 }
 
-export interface ConsumerLoopOptions
-  extends GroupMemberOptions, SubscriptionOptions, Omit<FailurePolicyOptions, 'group'>
-{
+export interface ConsumerLoopOptions extends GroupMemberOptions, SubscriptionOptions, FailurePolicyOptions {
   readonly isolation: Isolation
   /** Where to start in a partition for which the group has no committed offset. */
   readonly start: 'earliest' | 'latest'

@@ -243,7 +243,7 @@ function attempt (message: ConsumedMessage, name: Name, bytes: Buffer | null, co
   if (bytes === null || convert === undefined) return bytes
   try {
     const result = convert(bytes, message)
-    if (result === undefined) warnOnce(`the deserializer of the ${name} returned undefined; return null for no value`)
+    if (result === undefined) throw new TypeError('the deserializer returned undefined; return null for no value')
     return result
   } catch (cause) {
     if (cause instanceof TryAgainError) return Promise.reject(cause)

@@ -6,12 +6,11 @@ import { backOffMs } from '../../base/back-off.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { programClock } from '../../base/host/program-time.ts'
 import { isErrorNamed } from '../../base/host/realms.ts'
-import { warnOfTryAgain } from '../attempts/attempt-runner.ts'
 import { isPermanent } from '../attempts/retry-rules.ts'
 import { isMemoryRefusal } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
+import { TryAgainError } from '../errors/try-again-error.ts'
 import { programSleep } from '../timers.ts'
-import { warnOnce } from '../warnings.ts'
 
 const backOff = { firstMs: 100, msMax: 10_000 }
 
@@ -26,8 +25,6 @@ export interface FailureCount {
 export const noFailures = (): FailureCount => ({ failures: 0, pauses: 0, dueMs: 0 })
 
 export interface FailurePolicyOptions {
-  /** Names the group in warnings about a handler's errors. */
-  readonly group?: string
   /** The maximum number of consecutive retries. Transient broker errors do not count towards it. */
   readonly retries: number
   /** Called with each failure that is retried. It never throws. */
@@ -101,17 +98,10 @@ export class FailurePolicy {
 
   /** The first half of {@link after}. */
   count (failure: unknown): void {
-    const { group, retries, onError } = this.#options
+    const { retries, onError } = this.#options
     const error = errorOf(failure)
-    warnOfTryAgain(`group ${group}`, error, 'pause the partition before you throw')
-    if (isPermanent(error)) {
-      warnOnce(
-        `group ${group} treats a PermanentError like any other error, because only a retrying consumer or a share ` +
-          'consumer can set a message aside'
-      )
-    }
-    const counts = !(failure instanceof PassingFailure) && !isPassing(error)
-    if (counts && (isFinal(error) || ++this.#count.failures > retries)) throw error
+    const counts = !(failure instanceof PassingFailure || error instanceof TryAgainError || isPassing(error))
+    if (counts && (isFinal(error) || isPermanent(error) || ++this.#count.failures > retries)) throw error
     onError(error)
     this.#count.dueMs = programClock.monotonicMs() + backOffMs(backOff, ++this.#count.pauses, cryptoRandom)
   }

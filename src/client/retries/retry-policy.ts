@@ -12,7 +12,6 @@ import {
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { dayMs } from '../durations.ts'
 import { invalidArgument } from '../errors/error.ts'
-import { warnOnce } from '../warnings.ts'
 
 /**
  * Returns how long a message waits for its retry, or until when; at most 30 days. `failures` counts from 1, and
@@ -95,9 +94,7 @@ export function checkedPolicy (policy: RetryPolicy = {}, { retries, backOff }: S
   const count = maxRetries === undefined
     ? checkedRetries('retries', retries ?? defaultRetryCount)
     : checkedRetries('maxRetries', maxRetries)
-  if (retries !== undefined && retries !== count) {
-    warnOnce(`retries: ${retries} has no effect beside retry.maxRetries: ${count}; give only one of them`)
-  }
+  if (retries !== undefined && retries !== count) throw twoNames('retries', 'retry.maxRetries')
   if (typeof topicSuffix !== 'string' || !/^\.[\w-]{1,50}$/.test(topicSuffix) || topicSuffix === retrySuffix) {
     throw invalidArgument(
       'topicSuffix',
@@ -119,7 +116,7 @@ function checkedWaits ({ initialDelay, backoffFactor: factor = 2, maxDelay }: Re
   const defaultMsMax = firstMs <= defaultDelayMsMax ? defaultDelayMsMax : Math.max(hourMs, firstMs)
   const msMax = maxDelay === undefined ? defaultMsMax : delayOf('maxDelay', maxDelay)
   if (initialDelay !== undefined && firstMs > msMax) {
-    warnOnce(`retry.initialDelay: ${initialDelay} has no effect, because retry.maxDelay: ${maxDelay} is shorter`)
+    throw invalidArgument('initialDelay', initialDelay, `at most the maxDelay of ${maxDelay}`)
   }
   return { firstMs, factor, msMax, hasJitter: false, daysMax: consumerWaitDaysMax }
 }

@@ -382,7 +382,7 @@ export class RetryingWork implements ReadingWork {
       await this.#options.work(original, attempt)
       attempt.requireFinished()
     } catch (error) {
-      if (attempt.postponedMs() === undefined) return await this.#fail(taken, original, error)
+      if (attempt.postponedMs(error) === undefined) return await this.#fail(taken, original, error)
       this.#options.onError(error)
     } finally {
       sequence.attempt = undefined

@@ -61,7 +61,7 @@ export class ShareAttempts {
       const { signal } = running
       const isInterrupted = signal.aborted || !lock.isHeld
       if (!(isInterrupted && (error === signal.reason || isErrorNamed(error, 'AbortError')))) onError(error)
-      if (running.postponedMs() === undefined) {
+      if (running.postponedMs(error) === undefined) {
         return isInterrupted ? AcknowledgeType.giveBack : await this.#fail(delivery, error, signal)
       }
     }

@@ -38,7 +38,8 @@ export interface ShareConsumerOptions<Key = Buffer, Value = Buffer> extends Dese
   readonly orderBy?: 'key' | 'none' | undefined
   /**
    * How often a failed message is retried before it becomes a dead letter: 0 to 1,000, or `Infinity`. The default is 3.
-   * In a group that is ordered by key it is `Infinity`, because later messages overtake a dead letter.
+   * In a group that is ordered by key it is `Infinity`, because later messages overtake a dead letter. A
+   * `PermanentError` is never retried.
    */
   readonly retries?: number | undefined
   /**

@@ -123,6 +123,9 @@ export class Table<Key = Buffer, Value = Buffer> implements Iterable<[Key, Value
     if (Object.values(options.deserializers ?? {}).some(types.isAsyncFunction)) {
       throw new RingMQError('INVALID_ARGUMENT', "a table's deserializers cannot be async, because its reads are not")
     }
+    if (types.isAsyncFunction(onChange)) {
+      throw new RingMQError('INVALID_ARGUMENT', 'onChange cannot be async; use a consumer for asynchronous work')
+    }
     this.#writer = new TableWriter(topic, producer)
     this.#clientRuns = clientRuns
     this.#load = load

@@ -53,9 +53,10 @@ export interface JobContext<Progress = unknown> extends AttemptContext {
   readonly job: Job
   /**
    * Releases the job to run again after a delay or at a date, for example at a rate limit. This does not count as a
-   * failure or use up a retry. The handler should return afterwards.
+   * failure or use up a retry. The handler should return afterwards. Without a delay, the wait doubles with each
+   * postponement, as it does with each failure.
    */
-  readonly postpone: (delay: Duration | Date, options?: PostponeOptions) => Promise<void>
+  readonly postpone: (delay?: Duration | Date, options?: PostponeOptions) => Promise<void>
   /**
    * Reports the job's progress, which can be any JSON value of up to 1 KiB. The latest value is sent in the background,
    * at most ten times a second. A value that cannot be sent does not fail the job; `onError` gets the first such error.

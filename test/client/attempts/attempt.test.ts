@@ -88,11 +88,16 @@ t.test('a printed context shows its unread cutoff as a signal', async t => {
   t.match(inspect(start(t).context), /cutoff: \[AbortSignal\]/)
 })
 
-t.test('postpone without a delay waits for the back-off, and warns', async t => {
-  const { attempt, context, warnings } = start(t)
-  await context.postpone(undefined as never)
-  t.ok(attempt.postponedMs()! >= backOffMs)
-  t.match(warnings(), [/postpone was called without a delay in group g/])
+t.test('postpone without a delay waits for a back-off that doubles', async t => {
+  const { attempt, context } = start(t, undefined, 1)
+  await context.postpone()
+  t.ok(attempt.postponedMs()! >= 2 * backOffMs)
+})
+
+t.test('postpone is refused after its handler has ended', async t => {
+  const { attempt, context } = start(t)
+  attempt.postponedMs()
+  t.throws(() => context.postpone('1s'), { code: 'INVALID_ARGUMENT', message: /after its handler had ended/ })
 })
 
 t.test('a handler that keeps postponing by 0 is warned', async t => {
@@ -101,13 +106,12 @@ t.test('a handler that keeps postponing by 0 is warned', async t => {
   t.match(warnings(), [/keeps calling postpone with 0/])
 })
 
-t.test('a consumer refuses holdKey, and warns of other options', async t => {
-  const { attempt, context, warnings } = start(t)
+t.test('a consumer refuses holdKey and other options', async t => {
+  const { attempt, context } = start(t)
   const postpone = context.postpone as (delay: string, options: object) => Promise<void>
   t.throws(() => postpone('1h', { holdKey: true }), { code: 'INVALID_ARGUMENT', message: /holdKey/ })
-  await postpone('1s', { holdkey: true })
-  t.match(warnings(), [/there is no option holdkey/])
-  t.equal(attempt.postponedMs(), 1000)
+  t.throws(() => postpone('1s', { holdkey: true }), { code: 'INVALID_ARGUMENT', message: /no option holdkey/ })
+  t.equal(attempt.postponedMs(), undefined)
 })
 
 t.test('failures cause one warning a minute', async t => {

@@ -20,7 +20,7 @@ function fail (error = new Error('no')): never {
 }
 const timedOut = async ({ cutoff }: Context): Promise<unknown> => await once(cutoff, 'abort')
 
-/** These handlers do not wait for their timeout. */
+/** These handlers do not wait for their timeout, and use only the waits that a `backOff` function can choose. */
 const quickRows: Record<string, Row> = {
   'succeeds': { handler: () => {}, attempts: [1] },
   'recovers at the last attempt': { handler: call => call < 3 && fail(), attempts: [1, 2, 3] },
@@ -31,7 +31,6 @@ const quickRows: Record<string, Row> = {
     attempts: [1, 2],
     isGivenUp: true
   },
-  'throws a TryAgainError': { handler: () => fail(new TryAgainError('down')), attempts: [1, 2, 3], isGivenUp: true },
   'outlasts an outage': { handler: (call, { postpone }) => call < 6 && postpone('10ms'), attempts: [1, 1, 1, 1, 1, 1] },
   'postpones between failures': {
     handler: (call, { postpone }) => call % 2 === 0 ? postpone(new Date(0)) : fail(),
@@ -51,6 +50,7 @@ const quickRows: Record<string, Row> = {
 
 const rows: Record<string, Row> = {
   ...quickRows,
+  'throws a TryAgainError': { handler: call => call < 5 && fail(new TryAgainError('down')), attempts: [1, 1, 1, 1, 1] },
   'always times out': {
     handler: (_, context) => timedOut(context).then(() => fail()),
     attempts: [1, 2, 3],

@@ -13,20 +13,12 @@ import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { Stage } from '../share/kit.ts'
 import { handlerNames, Handlers, policy } from './handlers.ts'
-import { resetWarnings } from '../../support/warnings.ts'
 
-resetWarnings(t)
 t.jobs = 8
 
 /** The session timeout or lock duration after which a handler that ignores its signal has failed. */
 const graceMs = 6000
 const broker = await openBroker(t)
-const warnings: string[] = []
-const onWarning = ({ message }: Error): number => warnings.push(message)
-process.on('warning', onWarning)
-t.teardown(() => {
-  process.off('warning', onWarning)
-})
 
 type Options = Pick<ShareConsumerOptions, 'retries' | 'backOff' | 'timeout' | 'onError' | 'deserializers'>
 type Handler = (message: SharedMessage, context: MessageContext) => unknown
@@ -70,7 +62,6 @@ test('handlers that throw, hang and recover', kinds, async (t, stage, kind) => {
     await stop()
     return await valuesOf(stage)
   })
-  t.ok(warnings.some(text => text.startsWith(`a TryAgainError from a handler of group ${stage.name} `)))
 })
 
 test(
@@ -145,29 +136,28 @@ test('a deserializer can give up on bad data', kinds, async (t, stage, kind) => 
   t.match(await stage.deadLetters(), [{ attempts: 1, error: /PermanentError: bad/ }])
 })
 
-test('an ordered group with endless retries keeps bad data, and warns', ['key'], async (t, stage, kind) => {
+test('an ordered group with endless retries gives up on bad data', ['key'], async (t, stage, kind) => {
   await stage.send(['a1', 'a2'])
-  await start(stage, kind, { backOff: 0 }, ({ value, attempt }) => {
-    if (String(value) === 'a1' && attempt < 6) throw new PermanentError('bad')
+  await start(stage, kind, { backOff: 0 }, ({ value }) => {
+    if (String(value) === 'a1') throw new PermanentError('bad')
   })
   await stage.saw('a2/1')
-  t.same([stage.seen.slice(-2), await valuesOf(stage)], [['a1/6', 'a2/1'], []])
-  t.ok(warnings.some(text => text.startsWith(`group ${stage.name} retries a message despite its PermanentError`)))
+  t.same([stage.seen, await valuesOf(stage)], [['a1/1', 'a2/1'], ['a1']])
 })
 
-t.test('a plain consumer retries both errors as any other, and warns', async t => {
+t.test('a plain consumer uses no retry for a TryAgainError, and stops at a PermanentError', async t => {
   const stage = new Stage(t, broker.address)
   await stage.send(['a1'])
-  const errors = [new PermanentError('bad'), new TryAgainError('down'), new Error('last')]
-  const consumer = stage.client.consumer({ group: stage.name, topics: [stage.name], retries: 2, onError: () => {} })
-  await t.rejects(
-    consumer.forEach(() => {
-      const error = errors.shift()!
-      throw error
-    }),
-    { message: 'last' }
-  )
-  t.match(warnings.filter(text => text.includes(`group ${stage.name} `)), [/PermanentError/, /TryAgainError/])
+  const errors = [new TryAgainError('down'), new TryAgainError('down'), new PermanentError('bad')]
+  const consumer = stage.client.consumer({ group: stage.name, topics: [stage.name], retries: 1, onError: () => {} })
+  await t.rejects(consumer.forEach(() => Promise.reject(errors.shift())), { message: 'bad' })
+})
+
+t.test('a deserializer that returns undefined has failed', async t => {
+  const stage = new Stage(t, broker.address)
+  await stage.send(['a1'])
+  const reader = stage.client.reader({ topic: stage.name, until: 'end', deserializers: { value: () => {} } })
+  await t.rejects(Array.fromAsync(reader), { code: 'DESERIALIZER_FAILED', message: /return null for no value/ })
 })
 
 t.test("a postponed message waits although the broker's clock is ahead", async t => {

@@ -3,9 +3,6 @@ import t from 'tap'
 import { checkedBackOff, waitMsAfter } from '../../../src/client/attempts/retry-rules.ts'
 import { type Duration, PermanentError, RingMQ } from '../../../src/index.ts'
 import { JobQueue, PermanentError as JobsPermanentError, Task } from '../../../src/jobs/index.ts'
-import { resetWarnings } from '../../support/warnings.ts'
-
-resetWarnings(t)
 
 const client = new RingMQ({ brokers: '127.0.0.1:1' })
 t.teardown(async () => await client.close())
@@ -28,13 +25,10 @@ t.test('a wait doubles, and no maximum or jitter undercuts the first one', async
   t.same([minutes('1h', 1), minutes('2h', 9), minutes('1d', 1, 1)], [[60, 75], [120, 150], [1440, 1440]])
 })
 
-t.test('only an ordered group with endless retries keeps bad data', async t => {
-  const givesUp = (retries: number, isOrdered: boolean): boolean =>
-    waitMsAfter({ retries, isOrdered, waits: checkedBackOff(0, 30) }, 1, new PermanentError(), random(0)) ===
+t.test('bad data ends even endless retries', async t => {
+  t.equal(
+    waitMsAfter({ retries: Infinity, waits: checkedBackOff(0, 30) }, 1, new PermanentError(), random(0)),
     undefined
-  t.same(
-    [givesUp(3, false), givesUp(3, true), givesUp(Infinity, false), givesUp(Infinity, true)],
-    [true, true, true, false]
   )
   t.equal(PermanentError, JobsPermanentError)
 })
@@ -47,6 +41,8 @@ t.test('a refusal says what to use instead', async t => {
     ['retrying', { backOff: '1s', retry: { initialDelay: '1s' } }, /^backOff replaces retry.initialDelay/],
     ['retrying', { backOff: () => 1, retry: { maxDelay: '1s' } }, /^backOff replaces retry.maxDelay/],
     ['retrying', { backOff: { type: 'fixed' } }, /or a function/],
+    ['retrying', { retries: 7, retry: { maxRetries: 8 } }, /^retries replaces retry.maxRetries/],
+    ['retrying', { retry: { initialDelay: '7m', maxDelay: '1m' } }, /^initialDelay: .*maxDelay of 1m/],
     ['retrying', { timeout: 0 }, /^timeout: 0/],
     ['retrying', { retryDelay: '1s' }, /takes backOff$/],
     ['retrying', { maxRetries: 1 }, /use retries$/],
@@ -59,14 +55,4 @@ t.test('a refusal says what to use instead', async t => {
   for (const [kind, options, message] of refusals) {
     t.throws(() => workers[kind](options), { code: 'INVALID_ARGUMENT', message }, `${kind} ${message}`)
   }
-})
-
-t.test('a released option that outranks another one warns', async t => {
-  const warnings = t.capture(process, 'emitWarning')
-  workers.retrying({ retries: 7, retry: { maxRetries: 8, initialDelay: '7m', maxDelay: '1m' } })
-  workers.retrying({ retries: 7, retry: { maxRetries: 7, maxDelay: '1s' } })
-  t.same(warnings().map(({ args }) => args[0]), [
-    'retries: 7 has no effect beside retry.maxRetries: 8; give only one of them',
-    'retry.initialDelay: 7m has no effect, because retry.maxDelay: 1m is shorter'
-  ])
 })

@@ -90,7 +90,6 @@ t.test('whatever the messages take', async t => {
           messagesMax: 1000,
           retries: 0,
           onError: () => {},
-          group: 'g',
           control: new PartitionControl()
         },
         async message => {

@@ -192,7 +192,7 @@ t.test('a table keeps its contents while its topic is deleted, and reloads a new
   t.equal(table.get('a'), '1')
 })
 
-t.test('a tombstone in another partition than its key, and an async listener, each cause one warning', async t => {
+t.test('a tombstone in another partition than its key, and a promise from onChange, each cause one warning', async t => {
   const warnings = t.capture(process, 'emitWarning')
   const texts = (): string[] => warnings().map(({ args }) => String(args[0]))
   await createCompacted(client, 'warned', 2)
@@ -206,9 +206,10 @@ t.test('a tombstone in another partition than its key, and an async listener, ea
   t.match(texts(), { length: 1, 0: /^table warned: a key occurs in two partitions.*partitioner=murmur2_random/ })
 
   await table.close()
-  const listening = await loaded(client, 'warned', { onChange: (async () => {}) as () => void })
+  const listening = await loaded(client, 'warned', { onChange: (() => Promise.resolve()) as () => void })
   await listening.table.set('b', '1')
   t.match(texts(), { length: 1, 0: /^table warned: onChange returned a promise/ })
+  t.throws(() => client.table({ topic: 'warned', onChange: (async () => {}) as () => void }), /cannot be async/)
 })
 
 t.test('a table drops the keys that retention has removed, in catchUp and by itself', async t => {

@@ -44,7 +44,9 @@ const deleted = async ({ site, name }: Stage): Promise<number> => {
 const consuming = (isShared: boolean): Call['run'] => async ({ client, name }) => {
   const errors: unknown[] = []
   const options = { group: randomUUID(), topics: [name], onError: (error: unknown) => errors.push(error) }
-  const consumer = isShared ? withForEach(client.shareConsumer(options)) : client.consumer({ ...options, start: 'earliest' })
+  const consumer = isShared
+    ? withForEach(client.shareConsumer(options))
+    : client.consumer({ ...options, start: 'earliest' })
   const { promise, resolve } = Promise.withResolvers<void>()
   const handle = (): void => resolve()
   await Promise.race([consumer.forEach(handle), promise])

@@ -7,7 +7,7 @@
  */
 import type { Entry, Finding, GroupEvent, GroupHistory, Handling, History, Member, Pause, Topic } from '../history.ts'
 import { postponeMs, reads } from '../program.ts'
-import { names, orderOf, outrankedOptions, refusedOptions, retriesOf, waitAfter } from './options.ts'
+import { names, orderOf, refusedOptions, retriesOf, waitAfter } from './options.ts'
 
 /** A member that has run this long has found its starts. */
 const joinMs = 8000
@@ -77,11 +77,7 @@ export class GroupModel {
       ) continue
       this.findings.push({ rule: 'RefusalIsNamed', text: `a consumer must be refused for ${refused.join(' or ')}` })
     }
-    if (refused.length > 0) return false
-    for (const name of outrankedOptions(group).filter(name => !names(this.#all.warnings, name))) {
-      this.findings.push({ rule: 'IgnoredIsNamed', text: `a consumer has ${name} without effect or warning` })
-    }
-    return true
+    return refused.length === 0
   }
 
   /** With `start: 'latest'`, a group skips what was there when it began, and nothing else. */
@@ -235,14 +231,11 @@ export class GroupModel {
       const givesWay = outcome === 'failed' && isAside && count >= retries
       this.#turns.push({ ...turn, ...givesWay && { isAside, isOptional }, after: { call, minMs: 0, maxMs: Infinity } })
     } else if (outcome === 'postponed') again(attempt, [postponeMs, postponeMs])
-    else if (attempt <= retries && (outcome === 'failed' || retries === Infinity)) {
+    else if (attempt <= retries && outcome === 'failed') {
       again(attempt + 1, waitAfter(group, attempt))
     } else {
       this.#pausedThrows.delete(pausedThrows)
       this.#letters.push({ id: stored.id, attempts: attempt, isOptional })
-    }
-    if (outcome === 'permanent' && retries === Infinity && !names(this.#all.warnings, 'PermanentError')) {
-      this.#find('IgnoredIsNamed', stored.id, 'is retried despite its PermanentError, without a warning')
     }
   }
 

@@ -36,14 +36,14 @@ export function refusedField (
 }
 
 /** Returns the options of which the refusal of a consumer must name one. It is empty if they fit together. */
-export const refusedOptions = (group: Group): string[] =>
-  ['initialDelay', 'maxDelay'].filter(name => group.backOff !== undefined && name in group)
-
-/** The options of a consumer that another one outranks. The SDK must warn of each. */
-export const outrankedOptions = ({ retries, maxRetries, initialDelay = 0, maxDelay = Infinity }: Group): string[] => [
-  ...retries !== undefined && (maxRetries ?? retries) !== retries ? ['retries'] : [],
-  ...initialDelay > maxDelay ? ['initialDelay'] : []
-]
+export function refusedOptions (group: Group): string[] {
+  const { retries, maxRetries, initialDelay = 0, maxDelay = Infinity } = group
+  return [
+    ...['initialDelay', 'maxDelay'].filter(name => group.backOff !== undefined && name in group),
+    ...retries !== undefined && (maxRetries ?? retries) !== retries ? ['retries'] : [],
+    ...initialDelay > maxDelay ? ['initialDelay'] : []
+  ]
+}
 
 export function retriesOf ({ kind, retries, maxRetries, orderBy }: Group): number {
   if (kind !== 'retrying' && kind !== 'share') return Infinity
