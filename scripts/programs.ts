@@ -171,6 +171,11 @@ export const trials: Readonly<Record<string, Program>> = {
     short: '--fault stalled-disk --role all --client sdk,franz-go --rate 150',
     needs: clients
   },
+  stops: {
+    about: 'interrupts each kind of consumer and a task 200 times by a graceful stop, and by each kind of timeout',
+    command: 'test/trials/stops/run.ts',
+    short: '--count 9'
+  },
   'late-network': {
     about: 'compares the SDK with earlier ones on slow and dead links, and runs 200 spells of such trouble',
     command: 'test/trials/late-network/run.ts',
