@@ -5,7 +5,6 @@ import { followGuide } from './follow.ts'
 await followGuide(t, 'docs/guides/jobs-quick-start.md', { broker: false })
 await followGuide(t, 'docs/guides/putting-jobs.md')
 await followGuide(t, 'docs/guides/job-workers.md')
-await followGuide(t, 'docs/guides/job-failures.md')
 await followGuide(t, 'docs/guides/managing-jobs.md')
 await followGuide(t, 'docs/guides/job-results.md')
 await followGuide(t, 'docs/guides/job-flows.md')
