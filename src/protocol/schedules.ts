@@ -18,7 +18,7 @@ export const scheduleTiming = struct({
   overlap: string()
 }).or({ cron: '', timeZone: '', everyMs: 0, offsetMs: 0, windowMs: 0, missed: '', overlap: '' })
 
-export const scheduleActions = ['show', 'pause', 'resume', 'trigger'] as const
+export const scheduleActions = ['show', 'find', 'pause', 'resume', 'trigger'] as const
 
 /** The message or job that each run creates. `flowsVersion` is the API's first version with job flows. */
 export const scheduleTemplate = (flowsVersion: number) => ({

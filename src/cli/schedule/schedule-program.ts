@@ -34,7 +34,7 @@ export function addScheduleCommands (program: Command): void {
     .option('--window <duration>', 'after an outage, make up for each run that is less late than this (default: 1m)')
     .option('--missed <policy>', 'older missed runs merge into one (once) or are dropped (skip) (default: once)')
     .option('--key <text>', 'key of the message, or fairness key of the job')
-    .option('--partition <index>', 'for a topic: partition of the schedule and its messages (default: 0)')
+    .option('--partition <index>', 'for a topic: partition of the schedule and its messages (default: that of the key)')
     .option('--header <name=value>', 'for a topic: a header; repeat it for more', collect)
     .option('--overlap <policy>', 'for a tube: while the last run is unfinished, skip, wait or allow (default: skip)')
     .option('--priority <n>', 'for a tube: the job with the smallest number goes first (default: 1024)')

@@ -21,7 +21,7 @@ import { hasTimeToRetry, retrying } from '../deadlines.ts'
 import { contentOf, type EntryContent } from './delayed-content.ts'
 import { type DelayedMessage, type NamedDelay, stateNames } from './delayed-message.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
-import { formatMessageId, messageIdPrefix, type MessagePlace } from './message-id.ts'
+import { formatMessageId, messageIdPrefix, type MessagePlace, parseMessageId } from './message-id.ts'
 import { NameSearch } from './name-search.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
@@ -94,16 +94,41 @@ export class DelayedMessages {
   /** Queries or changes the messages with this name in all partitions. The caller must have been admitted. */
   async anywhere (known: KnownTopic, action: Action, delayName: string, dueMs = -1): Promise<DelayedMessage> {
     const name = { delayName }
-    const { topic, found, unsearched } = isQuery(action)
+    const { topic, found, offsets, undecided, unsearched } = isQuery(action)
       ? await this.#briefSearch.find(known, delayName)
       : await this.search.findOrFail(known, delayName)
-    const partitions = isQuery(action) ? found.slice(0, 1) : found
-    const messages = await Promise.all(partitions.map(index => this.requestIn(topic, index, action, name, dueMs)))
+    const partitions = [...found, ...undecided].slice(0, isQuery(action) ? 1 : undefined)
+    const { retriedChanges } = this
+    const messages = await Promise.all(partitions.map(async partition => {
+      const message = await this.requestIn(topic, partition, action, name, dueMs)
+      const mayHaveActed = !isQuery(action) && this.retriedChanges !== retriedChanges
+      return mayHaveActed && message.state === 'unknown'
+        ? await this.#outcomeOf(topic, partition, offsets.get(partition), delayName)
+        : message
+    }))
     return {
       ...messages.find(({ state }) => state !== 'unknown') ?? unknown(name, topic),
+      ...messages[0]?.awaitsTransaction && { awaitsTransaction: true },
       ...found.length > 1 && { foundIn: found },
       ...unsearched.length > 0 && found.length === 0 && { unsearched }
     }
+  }
+
+  /** A repeated change misses a name that its first attempt has freed, but the id still shows what has happened. */
+  async #outcomeOf (topic: KnownTopic, partition: number, offset = -1, delayName: string): Promise<DelayedMessage> {
+    const place = { topicPrefix: topic.id.slice(0, 8), partition, offset }
+    const message = await this.requestIn(topic, partition, 'query', place)
+    if (['cancelled', 'delivered', 'expired'].includes(message.state)) return { ...message, ownId: delayName }
+    throw new RingMQError('OUTCOME_UNKNOWN', `${delayName} no longer waits, but it is unknown how it has ended`)
+  }
+
+  /** Refuses to release a message that was never held. It changes nothing. */
+  async requireHeld (topic: KnownTopic, delayName: string): Promise<void> {
+    const { id, state, awaitsTransaction } = await this.anywhere(topic, 'query', delayName)
+    if (state !== 'waiting' || awaitsTransaction) return
+    // Only the broker knows whether it was released before, in which case this has no effect.
+    const place = parseMessageId(id!)!
+    await this.requestIn(topic, place.partition, 'release', place)
   }
 
   /**
@@ -219,7 +244,7 @@ export class DelayedMessages {
             outage,
             isQuery(action) ? undefined : () => this.retriedChanges++
           )
-          return response?.messages ?? []
+          return isQuery(action) ? response?.messages ?? [] : response?.messages.map(waitingForCommit) ?? []
         }, this.#router.cluster.timeoutMs)
       )
     const queued = accumulator.filling
@@ -229,10 +254,18 @@ export class DelayedMessages {
 
 const causes: Readonly<Record<number, string>> = {
   [ErrorCode.POLICY_VIOLATION]: appendProblemText(AppendProblem.tooLate),
-  [ErrorCode.CONCURRENT_TRANSACTIONS]: 'a cancel, release or replacement of the message waits for an open transaction'
+  [ErrorCode.CONCURRENT_TRANSACTIONS]: 'an open transaction sends, cancels, releases or replaces the message'
 }
 
-function checkEntry ({ errorCode }: PendingEntry): void {
+/** A change must wait for the open transaction that sends its message, although the broker reports no error. */
+const waitingForCommit = (entry: PendingEntry): PendingEntry =>
+  entry.awaitsTransaction ? { ...entry, errorCode: ErrorCode.CONCURRENT_TRANSACTIONS } : entry
+
+function checkEntry ({ errorCode, ownId }: PendingEntry): void {
+  if (errorCode === ErrorCode.INVALID_REQUEST) {
+    const text = `${ownId ?? 'the message'} was sent without hold, so it cannot be released; reschedule it instead`
+    throw new RingMQError('INVALID_ARGUMENT', text)
+  }
   check(errorCode, causes[errorCode] ?? null)
 }
 

@@ -226,6 +226,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   /**
    * Releases a message that was sent with `hold`, so that its delay starts now. The returned state is `waiting` on
    * success, even if the message was released before, and otherwise says how it had already ended.
+   * @throws RingMQError  INVALID_ARGUMENT if the message waits, but was never held
    *
    * @example const { state, due } = await delayed.release(id)
    */
@@ -244,7 +245,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Like `cancel`, but also takes a topic and a `delayName`.
+   * Like `cancel`, but also takes a topic and a `delayName`. It waits for an open transaction that uses the name.
+   * @throws RingMQError  OUTCOME_UNKNOWN if a response was lost, and the broker has forgotten how the message ended
    * @example const { state } = await delayed.cancelNamed({ topic: 'orders', delayName: 'expiry-17' })
    */
   cancelNamed (message: NamedDelay | string, options?: CallOptions): Promise<DelayedMessage> {
@@ -311,7 +313,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * (the name) and `ringmq-tick` (the run's time in milliseconds since 1970). If its timing is unchanged, no run is
    * lost or repeated, so every instance of a program may call this when it starts.
    *
-   * The schedule and its messages are in partition 0, whatever the key, unless the message names a `partition`.
+   * Unless the message names a `partition`, an existing schedule stays in its partition. A new one goes to that of the
+   * message's key, or without a key to partition 0.
    *
    * @param name  1 to 200 bytes, unique in the partition
    *

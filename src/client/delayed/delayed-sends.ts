@@ -116,10 +116,11 @@ export class DelayedSends {
       if (!hasTimeToRetry(deadlineMs)) throw new Error('earlier cancellations have used up the timeout')
       return await this.#repeat(condition, sent, mayHaveOvertaken)
     } catch (cause) {
-      const text = `the message is stored, but the delayed message ${condition.target} may still wait: ${
-        (cause as Error).message
-      }`
-      throw new RingMQError('OUTCOME_UNKNOWN', text, { cause })
+      // The target no longer waits, but a lost response has hidden why.
+      if (cause instanceof RingMQError && cause.code === 'OUTCOME_UNKNOWN') return undefined
+      const remedy = condition.action === ConditionAction.release ? 'releaseNamed' : 'cancelNamed'
+      const text = `the message is stored, so call only ${remedy} for ${condition.target}, which may still wait`
+      throw new RingMQError('STORED_NOT_CANCELLED', `${text}: ${(cause as Error).message}`, { cause })
     } finally {
       this.#turns.release()
     }

@@ -228,6 +228,7 @@ export class DelayedWriter {
   /** Looks for the messages that this one names. */
   async #locate (topic: KnownTopic, message: RawMessage, delay: Delay): Promise<[KnownTopic, Delay]> {
     if (mayWaitElsewhere(topic, delay)) [topic, delay] = await this.#search(topic, delay)
+    if (delay.release !== undefined) await this.messages.requireHeld(topic, delay.release)
     if (mayMiss(topic, delay)) {
       const key = bytesOrNull(message.key)
       const partition = this.#partitionOf(topic, message, key, delay)
@@ -391,7 +392,7 @@ function namePartition (topic: KnownTopic, delay: Delay): number | undefined {
 }
 
 const mayMiss = ({ partitions }: KnownTopic, { cancel, release }: Delay): boolean =>
-  (cancel ?? release) !== undefined && partitions.length > 1
+  release !== undefined || (cancel !== undefined && partitions.length > 1)
 
 const outdated = (topic: string): BrokerError =>
   new BrokerError(

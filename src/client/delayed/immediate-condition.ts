@@ -10,7 +10,7 @@ export interface CancelOption {
   /**
    * A delayed message of any topic to cancel. If it waits in this message's own partition, or in a transaction, the
    * cancellation is atomic with the send. Otherwise it follows the send, and if it fails, the call fails with
-   * `OUTCOME_UNKNOWN`. The result's `matched` says whether the message was still waiting.
+   * `STORED_NOT_CANCELLED`. The result's `matched` says whether the message was still waiting.
    */
   readonly cancelDelayed?: NamedDelay | undefined
 }

@@ -19,6 +19,10 @@ export interface Searched {
   readonly topic: KnownTopic
   /** The partitions that have a message with the name, in ascending order. */
   readonly found: readonly number[]
+  /** The offset in the id of the message in each of those partitions. */
+  readonly offsets: ReadonlyMap<number, number>
+  /** The other partitions in which an open transaction has used the name. Its commit may add a message there. */
+  readonly undecided: readonly number[]
   /** The partitions that have not replied in time. `failure` says why. */
   readonly unsearched: readonly number[]
   readonly failure: unknown
@@ -28,7 +32,10 @@ interface Search {
   readonly names: string[]
   readonly deadlineMs: number
 }
-type Results = Omit<Searched, 'found'> & { readonly found: readonly number[][] }
+interface Results extends Pick<Searched, 'topic' | 'unsearched' | 'failure'> {
+  /** Where each name is used. The offset is -1 if a transaction is undecided. */
+  readonly places: ReadonlyArray<ReadonlyArray<readonly [partition: number, offset: number]>>
+}
 
 /** Bounds the responses to one search, which have an entry for each name in each partition. */
 const entriesMax = 20_000
@@ -63,8 +70,10 @@ export class NameSearch {
     const isFull = count >= Math.min(namesMax, entriesMax / topic.partitions.length)
     const { batch, response } = isFull ? accumulator.next() : accumulator.filling
     const index = batch.names.push(name) - 1
-    const results = await response
-    return { ...results, found: results.found[index]!.sort((a, b) => a - b) }
+    const { places, ...results } = await response
+    const offsets = new Map(places[index]!.filter(([, offset]) => offset >= 0))
+    const undecided = places[index]!.map(([partition]) => partition).filter(partition => !offsets.has(partition))
+    return { ...results, found: [...offsets.keys()].sort((a, b) => a - b), offsets, undecided }
   }
 
   /** Like {@link find}, but throws unless it has found the name or asked every partition. */
@@ -76,7 +85,7 @@ export class NameSearch {
 
   async #run (topic: KnownTopic, { names, deadlineMs }: Search): Promise<Results> {
     const { cluster } = this.#router
-    const found = names.map((): number[] => [])
+    const places = names.map((): Array<[partition: number, offset: number]> => [])
     const done = new Set<number>()
     let failure: unknown = topicError(topic.name, ErrorCode.REQUEST_TIMED_OUT, 'not all partitions have replied')
     let hasGrown = false
@@ -97,7 +106,9 @@ export class NameSearch {
           )
         } else {
           done.add(index)
-          for (const [at, { state }] of messages.entries()) if (state !== PendingStatus.unknown) found[at]!.push(index)
+          for (const [at, { state, offset, awaitsTransaction }] of messages.entries()) {
+            if (state !== PendingStatus.unknown || awaitsTransaction) places[at]!.push([index, offset])
+          }
         }
       }
     }
@@ -112,7 +123,7 @@ export class NameSearch {
         const next = at === 0 ? [topic.partitions.length] : []
         await inTime(ask(led[0]!.leader, [...led.map(({ index }) => index), ...next]))
       }))
-      const isOver = left().length === 0 || found.every(partitions => partitions.length > 0)
+      const isOver = left().length === 0 || places.every(used => used.some(([, offset]) => offset >= 0))
       if ((isOver && !hasGrown) || !isRetriable(failure) || (this.#isBrief && attempt === 2)) break
       if (attempt > 1) await sleep(retryDelayMs(attempt, deadlineMs))
       cluster.distrustLeaders(topic.name)
@@ -123,6 +134,6 @@ export class NameSearch {
         })
       )
     }
-    return { topic, found: found.map(list => [...list]), unsearched: left().map(({ index }) => index), failure }
+    return { topic, places: places.map(used => [...used]), unsearched: left().map(({ index }) => index), failure }
   }
 }

@@ -18,6 +18,7 @@ export type RingMQErrorCode =
   'CREDENTIAL_UNAVAILABLE' |
   'TOO_MANY_WAITING' |
   'OUTCOME_UNKNOWN' |
+  'STORED_NOT_CANCELLED' |
   'NOT_ASSIGNED' |
   'TRANSACTION_ABORTED' |
   'TRANSACTION_TIMEOUT' |
@@ -72,6 +73,7 @@ export type RingMQErrorCode =
  * | `TOO_MANY_WAITING` | too many calls are in flight; await some of them first |
  * | `MESSAGE_TOO_LARGE` | the message is larger than its topic's `max.message.bytes` |
  * | `OUTCOME_UNKNOWN` | no response arrived: the message may have been stored, or the transaction committed |
+ * | `STORED_NOT_CANCELLED` | the message is stored, but its cancellation or release has failed; repeat only that |
  * | `NOT_ASSIGNED` | the partition is not currently assigned to this consumer |
  * | `INCONSISTENT_GROUP_PROTOCOL` | the group is of another type, or its members have no assignor in common |
  * | `INVALID_RECORD_STATE` | a share consumer has lost its lock on a message, so another consumer may get it |

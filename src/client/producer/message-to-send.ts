@@ -63,7 +63,7 @@ export interface SentMessage {
 
 /**
  * Some messages of a `sendBatch` call were not stored, or their outcome is unknown. The code is `OUTCOME_UNKNOWN` if
- * any failure has that code, and otherwise the code of the first failure.
+ * any failure has that code, and otherwise that of the first message that is not stored.
  */
 export class SendBatchError extends RingMQError {
   override name = 'SendBatchError'
@@ -72,7 +72,7 @@ export class SendBatchError extends RingMQError {
 
   constructor (results: ReadonlyArray<SentMessage | Error>) {
     const failures = results.filter(result => isError(result)) as RingMQError[]
-    const worst = failures.find(({ code }) => code === 'OUTCOME_UNKNOWN') ?? failures[0]!
+    const worst = worstOf(failures)
     super(worst.code, `${failures.length} of ${results.length} messages may not be stored: ${worst.message}`, {
       canRetry: failures.every(({ canRetry }) => canRetry),
       cause: worst
@@ -81,6 +81,11 @@ export class SendBatchError extends RingMQError {
   }
 }
 recogniseCopies(SendBatchError, 'SendBatchError')
+
+/** Returns the failure that stands for a whole batch. */
+export const worstOf = <T extends { readonly code?: string | undefined }>(failures: readonly T[]): T =>
+  failures.find(({ code }) => code === 'OUTCOME_UNKNOWN') ??
+    failures.find(({ code }) => code !== 'STORED_NOT_CANCELLED') ?? failures[0]!
 
 /** The fields of a {@link ProduceMessage}, and of a {@link MessageToSend}. */
 export const produceFields: readonly string[] = ['topic', 'value', 'key', 'headers', 'partition', 'timestamp']

@@ -4,6 +4,7 @@ import { attachedConditionsMax } from '../../protocol/domain/conditions.ts'
 import { isError } from '../../base/host/realms.ts'
 import type { Admission } from '../admission.ts'
 import type { BatchBuilder } from './batch-builder.ts'
+import { ConditionChecks } from '../delayed/condition-checks.ts'
 import type { ImmediateCondition } from '../delayed/immediate-condition.ts'
 import { actsIn } from '../delayed/key-routes.ts'
 import { tooLargeFor } from '../errors/message-too-large.ts'
@@ -51,6 +52,7 @@ export class MessageWriter {
   readonly #admission: Admission
   readonly #options: MessageWriterOptions
   readonly #choice: PartitionChoice
+  readonly #checks: ConditionChecks
   readonly #headers = new HeaderBlock()
   /** For each topic, the latest call that waits for its metadata. Later messages must queue behind that call. */
   readonly #waiting = new Map<string, Promise<Placed[]>>()
@@ -59,6 +61,7 @@ export class MessageWriter {
     this.#router = router
     this.#admission = admission
     this.#options = options
+    this.#checks = new ConditionChecks(router, admission)
     this.#choice = new PartitionChoice(options.settings.partitioner)
   }
 
@@ -234,18 +237,14 @@ export class MessageWriter {
         Array.from(names, async name => [name, await this.#router.findFor('Write', name, true)] as const)
       )
     )
-    // Nothing is sent if a message to cancel is in a misspelt topic.
-    for (const name of new Set(messages.map(message => message[condition]?.topic))) {
-      if (name !== undefined && !names.has(name)) await this.#router.findFor('Write', name, false)
-    }
+    await Promise.all(messages.filter(one => this.#checks.isNeeded(one)).map(one => this.#checks.check(one)))
     const beyond = messages.find(message => this.#isBeyond(message, topics.get(message.topic)!))
     if (beyond !== undefined) throw noSuchPartition(beyond, topics.get(beyond.topic)!.partitions.length)
     return messages.map(({ topic }) => topics.get(topic)!)
   }
 
   #needsLookup (message: RawSend, topic: KnownTopic): boolean {
-    return this.#isBeyond(message, topic) ||
-      (message[condition] !== undefined && this.#router.get(message[condition].topic) === undefined)
+    return this.#isBeyond(message, topic) || (message[condition] !== undefined && this.#checks.isNeeded(message))
   }
 
   /** Whether the message names a partition that the topic does not have. */

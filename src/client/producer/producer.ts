@@ -51,9 +51,9 @@ export class Producer<Key = Bytes, Value = Bytes> {
    * in order within each partition. You may reuse the message and its buffers as soon as the call returns.
    *
    * @returns the message's partition and offset, once it is acknowledged as `acks` requires
-   * @throws RingMQError  OUTCOME_UNKNOWN if the message may or may not be stored. After any other error it is not
-   *   stored, and `canRetry` says whether the same call may succeed later. TOO_MANY_WAITING means that more than 256
-   *   MiB are waiting for responses
+   * @throws RingMQError  OUTCOME_UNKNOWN if the message may or may not be stored, and STORED_NOT_CANCELLED if only its
+   *   condition has failed. After any other error it is not stored, and `canRetry` says whether the same call may
+   *   succeed later. TOO_MANY_WAITING means that more than 256 MiB are waiting for responses
    *
    * @example const { partition, offset } = await producer.send({ topic: 'orders', key: 'anna', value: 'a lamp' })
    * @example await producer.send({ topic: 'orders', value: 'check payment', delay: '30m', delayName: 'check-17' })

@@ -17,7 +17,6 @@ import { BrokerError, checkTopic, isDenial } from '../errors/broker-error.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { retryTokens } from '../jobs/retry-tokens.ts'
 import { namedPartition } from '../producer/message-to-send.ts'
-import { warnOnce } from '../warnings.ts'
 import {
   allPages,
   type Part,
@@ -45,24 +44,13 @@ export class MessageSchedules {
     this.#admission = admission
   }
 
-  /**
-   * Creates or replaces a schedule, in partition 0 by default. If the key chose the partition, setting the same
-   * schedule again after partitions were added could create a duplicate in another partition.
-   */
+  /** Creates or replaces a schedule. */
   async set (name: string, message: RawMessage, timing: Timing): Promise<Schedule> {
     return await this.#admission.run(async () => {
       const { topic, key = null, value, headers = {} } = message
       const named = namedPartition(message, 'key')
-      const { length } = await this.#partitions('Write', topic, named, true)
-      const partition = named ?? 0
-      const keyed = named === undefined && key !== null ? keyPartition(Buffer.from(key), length) : partition
-      if (keyed !== partition) {
-        const text = `schedule ${name} of ${topic} runs in partition 0, while its key selects partition ${keyed}`
-        warnOnce(
-          `${text}; give its message a partition, or it has no order with the key's other messages`,
-          'schedule key'
-        )
-      }
+      const partitions = await this.#partitions('Write', topic, named, true)
+      const partition = named ?? await this.#partitionOf(topic, name, partitions, bytesOrNull(key))
       const { schedules } = await this.#request(scheduleSet, 'Write', {
         topic,
         partition,
@@ -76,6 +64,23 @@ export class MessageSchedules {
       })
       return describe(topic, partition, schedules[0]!)
     })
+  }
+
+  /** A schedule stays where it is, or it would get a twin whenever its key or the number of partitions changes. */
+  async #partitionOf (topic: string, name: string, all: readonly number[], key: Uint8Array | null): Promise<number> {
+    const ofKey = key === null ? 0 : keyPartition(key, all.length)
+    const find = async (partition: number): Promise<number[]> =>
+      wasFound(await this.#request(scheduleControl, 'Write', { topic, partition, name, action: 'find' }))
+        ? [partition]
+        : []
+    try {
+      if (all.length === 1 || (await find(ofKey)).length > 0) return ofKey
+      return (await askEach(all.filter(partition => partition !== ofKey), partitionsAtOnce, find))[0] ?? ofKey
+    } catch (error) {
+      // A broker of 0.7.0 lacks this action, and its SDK keeps schedules in partition 0.
+      if (error instanceof BrokerError && error.code === 'INVALID_REQUEST') return 0
+      throw error
+    }
   }
 
   /** Deletes a schedule, and returns whether it existed. */

@@ -17,7 +17,7 @@ export const scheduleControl = defineApi({
     name: string(),
     /** The tube of a job schedule. It may be empty if only one tube has a schedule with this name. */
     tube: string().or(''),
-    /** `show`, `pause`, `resume` or `trigger`. */
+    /** `show`, `pause`, `resume`, `trigger`, or `find`, which needs only Write and leaves out the message or job. */
     action: string(),
     retry: retryToken.or(null).tagged(0)
   },

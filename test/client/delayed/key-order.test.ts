@@ -36,6 +36,18 @@ t.test('the key chooses the partition, whatever names a delayed message has', as
   }
 })
 
+t.test('the key chooses the partition of a new schedule, and an existing one stays where it is', async t => {
+  const [topic, delayed] = ['scheduled', client.delayedProducer()]
+  await admin.createTopic({ name: topic, partitions: 6 })
+  const set = async (name: string, fields: object) =>
+    (await delayed.setSchedule(name, { topic, value: '', ...fields }, { every: '300d' })).partition
+  const { partition } = await producer.send({ topic, key: 'b', value: '' })
+  t.not(partition, 0)
+  t.strictSame([await set('new', { key: 'b' }), await set('new', {})], [partition, partition])
+  t.strictSame([await set('old', { key: 'b', partition: 0 }), await set('old', { key: 'b' })], [0, 0])
+  t.equal((await delayed.listSchedules({ topic })).length, 2)
+})
+
 t.test('a delayed cancel or release is refused if its target waits under another key', async t => {
   const [topic, delay] = ['chains', '1h'] as const
   await admin.createTopic({ name: topic, partitions: 6 })

@@ -224,8 +224,12 @@ export class Queries {
         else this.#respondOne(open, index, describeGone(id, ownId, store), out)
       })
     }
+    // A forwarded release has nobody to refuse.
+    const mustBeHeld = action === 'release' && open.origin.kind === 'pending-command'
     if (statesOf[action].includes(slots.state(slot))) this.#change(open, index, slot, store, out)
-    else this.#respondOne(open, index, describe(), out)
+    else if (mustBeHeld && slots.state(slot) === SlotState.waiting && afterReleaseMsOf(slots, slot) < 0) {
+      this.#respondWith(open, index, slot, store, ErrorCode.INVALID_REQUEST, out)
+    } else this.#respondOne(open, index, describe(), out)
   }
 
   #describe (slot: number, store: PendingStore): PendingMessage {

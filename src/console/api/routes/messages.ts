@@ -2,7 +2,7 @@
 import type { RawMessage } from '../../../client/arguments.ts'
 import type { Isolation } from '../../../client/cluster/isolation.ts'
 import { conditionNames, checkedDelay, type DelayConditions } from '../../../client/delayed/delay-conditions.ts'
-import type { SentMessage } from '../../../client/producer/message-to-send.ts'
+import { type SentMessage, worstOf } from '../../../client/producer/message-to-send.ts'
 import { systemClock } from '../../../base/clock.ts'
 import { keyWarning, type NewKey, notCompared } from '../../schemas/stored-keys.ts'
 import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
@@ -50,7 +50,7 @@ export const messageRoutes = [
     const results = outcomes.map(outcome => outcome.status === 'fulfilled' ? outcome.value : problemOf(outcome.reason))
     const problems = results.filter(result => 'status' in result)
     if (problems.length === 0) return { results: results as schemas.Sent[], warning }
-    const worst = problems.find(({ code }) => code === 'OUTCOME_UNKNOWN') ?? problems[0]!
+    const worst = worstOf(problems)
     const detail = `${problems.length} of ${results.length} messages failed: ${worst.detail}`
     throw new ProblemError({ ...worst, detail, results })
   }),

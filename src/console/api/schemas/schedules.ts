@@ -119,7 +119,7 @@ export const setTopicSchedule = endpoint({
     ...timing,
     ...v.pick(newMessage, ['key', 'headers']).entries,
     value: v.optional(v.nullable(bytesIn), ''),
-    partition: v.optional(doc(int32(), 'The partition of the schedule and its messages, whatever the key.'), 0)
+    partition: v.optional(doc(int32(), 'By default a schedule stays where it is, and a new one follows its key.'))
   }),
   response: schedule
 })

@@ -62,9 +62,9 @@ export const scheduleRules: Rules<ChangingApi | 'scheduleList'> = {
   scheduleList: whole<'scheduleList'>(read, denial => denial),
   scheduleControl: chain<'scheduleControl'>(
     whole<'scheduleControl'>(
-      depending(({ action }) => action === 'show' ? read : action === 'trigger' ? write : alter),
+      depending(({ action }) => action === 'show' ? read : action === 'trigger' || action === 'find' ? write : alter),
       denial => denial
     ),
-    audited<'scheduleControl'>(({ action }) => action === 'show' ? undefined : action)
+    audited<'scheduleControl'>(({ action }) => action === 'show' || action === 'find' ? undefined : action)
   )
 }

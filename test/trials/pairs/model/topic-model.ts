@@ -69,7 +69,10 @@ export class TopicModel {
       // A refused send has no partition, so the model cannot tell whether another text selects the same one.
       if (this.#hasRaced || this.#named(delayName).length > 0) return
     }
-    if (send.error?.message.includes('would miss') && (this.#hasRaced || this.#named(cancel ?? release).length > 0)) {
+    if (
+      /would miss|without hold/.test(send.error?.message ?? '') &&
+      (this.#hasRaced || this.#named(cancel ?? release).length > 0)
+    ) {
       return
     }
     // The first sends to a topic that was created again may still be meant for the old one.

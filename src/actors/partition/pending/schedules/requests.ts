@@ -59,7 +59,7 @@ export interface DeleteSchedule extends ScheduleCall {
 /** Shows, pauses, resumes or triggers a schedule. The reply contains the schedule if it exists. */
 export interface ControlSchedule extends ScheduleCall {
   readonly kind: 'control-schedule'
-  readonly action: 'show' | 'pause' | 'resume' | 'trigger'
+  readonly action: 'show' | 'find' | 'pause' | 'resume' | 'trigger'
   /** The schedule's tube. It may be empty if the name alone identifies the schedule. */
   readonly tube: string
 }

@@ -53,6 +53,7 @@ const operations = {
   'set-schedule': Operation.Write,
   'delete-schedule': Operation.Delete,
   show: Operation.Read,
+  find: Operation.Write,
   pause: Operation.Alter,
   resume: Operation.Alter,
   trigger: Operation.Write
@@ -230,6 +231,10 @@ export class ScheduleRequests {
     if (request.kind === 'delete-schedule') return this.#changes.delete(call, schedule)
     const { action } = request
     if (action === 'pause' || action === 'resume') return this.#changes.setPaused(call, schedule, action === 'pause')
+    if (action === 'find') {
+      call.respond({ schedules: [this.#table.describe(schedule, call.dateMs)] }, out)
+      return undefined
+    }
     const { store, replica, reads } = this.#dependencies
     const round = { slots: [this.#table.slotOf(schedule)], bodies: [] }
     const finished: ScheduleBodiesRead = { kind: 'schedule-bodies-read', round }

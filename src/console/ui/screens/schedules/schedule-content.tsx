@@ -44,7 +44,8 @@ export function MessageFields ({ schedule }: { schedule: OfMessages | undefined 
     </Row>
     <Row>
       <Input name='key' label='Key' placeholder='None' initial={inField(schedule?.key, '')} />
-      {schedule === undefined && <Input name='partition' label='Partition' type='number' min={0} placeholder='0' />}
+      {schedule === undefined &&
+        <Input name='partition' label='Partition' type='number' min={0} placeholder='by key' />}
     </Row>
   </>
 }

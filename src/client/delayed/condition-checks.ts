@@ -1,0 +1,64 @@
+/** Refuses a message without a delay before it is stored, if its cancellation or release is bound to fail. */
+import { metadata } from '../../protocol/apis/metadata.ts'
+import { Operation } from '../../protocol/domain/acl.ts'
+import { ConditionAction } from '../../protocol/domain/conditions.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import type { Admission } from '../admission.ts'
+import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
+import { retrying } from '../deadlines.ts'
+import { topicError } from '../errors/broker-error.ts'
+import { condition, type RawSend } from '../producer/message-to-send.ts'
+import { DelayedMessages } from './delayed-messages.ts'
+
+/** The checks of the right to cancel. A passed one lasts as long as the topic's metadata, also across transactions. */
+const writeChecks = new WeakMap<KnownTopic, Promise<void> | 'passed'>()
+
+export class ConditionChecks {
+  readonly #router: TopicRouter
+  readonly #admission: Admission
+  #messages: DelayedMessages | undefined
+
+  constructor (router: TopicRouter, admission: Admission) {
+    this.#router = router
+    this.#admission = admission
+  }
+
+  /** Whether the message must wait for {@link check}. In its own topic, it needs the same right as a cancellation. */
+  isNeeded ({ topic: ownTopic, [condition]: own }: RawSend): boolean {
+    if (own === undefined) return false
+    if (own.topic === ownTopic) return own.action === ConditionAction.release
+    const topic = this.#router.get(own.topic)
+    return topic === undefined || writeChecks.get(topic) !== 'passed'
+  }
+
+  async check (message: RawSend): Promise<void> {
+    const { topic: name, action, target } = message[condition]!
+    const topic = this.#router.get(name) ?? await this.#router.findFor('Write', name, false)
+    if (action === ConditionAction.release) {
+      return await (this.#messages ??= new DelayedMessages(this.#router, this.#admission)).requireHeld(topic, target)
+    }
+    if (!writeChecks.has(topic)) writeChecks.set(topic, this.#requireWrite(topic))
+    await writeChecks.get(topic)
+  }
+
+  async #requireWrite (topic: KnownTopic): Promise<void> {
+    const { lookups, timeoutMs, username } = this.#router.cluster
+    const request = {
+      topics: [{ name: topic.name }],
+      allowAutoTopicCreation: false,
+      includeTopicAuthorizedOperations: true
+    }
+    const { topics: [reported] } = await retrying(
+      timeoutMs,
+      async inTime => await inTime(lookups.ask(connection => connection.request(metadata, 12, request)))
+    ).finally(() => writeChecks.delete(topic))
+    // A negative number means that the broker does not say.
+    const { errorCode, topicAuthorizedOperations: operations } = reported!
+    if (
+      errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED || (operations >= 0 && !(operations & 1 << Operation.Write))
+    ) {
+      throw topicError(topic.name, ErrorCode.TOPIC_AUTHORIZATION_FAILED, null, 'Write', username)
+    }
+    writeChecks.set(topic, 'passed')
+  }
+}
