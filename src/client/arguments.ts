@@ -143,6 +143,11 @@ export function requireKnownOptions (
   if (problem !== undefined) throw problem
 }
 
+/** Checks the fields of a message's position. A consumed message or a blocked key may stand for its position. */
+export function requirePositionFields (position: object, more: readonly string[] = []): void {
+  if (!('key' in position || 'waiting' in position)) requireKnownOptions(position, ['topic', 'partition', 'offset', ...more])
+}
+
 /** Converts a Map, in which `Object.entries` and a spread find nothing. Anything else is returned as it is. */
 export const fromMap = <T>(value: T): T => isMap(value) ? Object.fromEntries(value) as T : value
 

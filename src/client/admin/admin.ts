@@ -6,7 +6,7 @@ import { fewestReplicas } from '../../protocol/domain/placement/risks.ts'
 import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import { groupChangeWarnings, topicChangeWarnings } from './settings-without-effect.ts'
 import { withoutUnit } from '../../config/topic-config.ts'
-import { fromMap, optionsProblem, requireKnownOptions, requireObject, topicProblem } from '../arguments.ts'
+import { fromMap, optionsProblem, requireKnownOptions, requireObject, requirePositionFields, topicProblem } from '../arguments.ts'
 import type { Cluster, CreatedTopic, PartitionInfo, TopicInfo } from '../cluster/cluster.ts'
 import { requireWhole } from '../consumer/consumer-options.ts'
 import { BrokerError, ignoreDenial, withLaterRetry } from '../errors/broker-error.ts'
@@ -271,8 +271,11 @@ export class Admin {
    * @example await client.admin().deleteRecords('orders', { 0: 1000 })
    */
   async deleteRecords (name: string, below: Readonly<Record<number, number>>): Promise<Record<number, number>> {
-    below = fromMap(below)
-    const offsets = Object.entries(below ?? {}).map(([partition, offset]) => [Number(partition), offset] as const)
+    requireObject('below', below, '{ 0: 1000 }')
+    const offsets = Object.entries(fromMap(below)).map(([partition, offset]) => {
+      if (!/^\d+$/.test(partition)) throw invalidArgument('below', partition, 'the numbers of partitions as names')
+      return [Number(partition), offset] as const
+    })
     for (const [partition, offset] of offsets) {
       if (!Number.isSafeInteger(offset) || offset < 0) throw invalidArgument(`below.${partition}`, offset, 'an offset')
     }
@@ -426,6 +429,7 @@ export class Admin {
     requireObject('message', message, "{ topic: 'orders', partition: 0, offset: 17 }")
     requireObject('options', options, '{ deadLetter: false }')
     requireKnownOptions(options, ['deadLetter'])
+    requirePositionFields(message)
     const [{ topic, partition, offset }, { deadLetter = true }] = [message, options]
     requireTopic(topic)
     requireWhole('partition', partition, 0)

@@ -2,7 +2,7 @@
 import { bytesOrNull } from '../../base/buffers.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { skipShareRecord } from '../../protocol/apis/skip-share-record.ts'
-import { type Bytes, isBytes, optionsProblem, topicProblem } from '../arguments.ts'
+import { type Bytes, isBytes, requireKnownOptions, requirePositionFields, topicProblem } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import { askEach } from '../cluster/shared-lookups.ts'
@@ -55,9 +55,9 @@ export async function retryNow (cluster: Cluster, group: string, choice: Choice)
 function requireChoice (choice: Choice): void {
   const { key, all, topic, partition, offset } = choice
   const isPosition = partition !== undefined || offset !== undefined
-  // A position may be an entry of `listBlockedKeys`, which has further fields.
-  const problem = (isPosition ? undefined : optionsProblem(choice, ['key', 'all', 'topic', 'partition', 'offset'])) ??
-    (isPosition || topic !== undefined ? topicProblem(topic) : undefined)
+  if (isPosition) requirePositionFields(choice, ['all'])
+  else requireKnownOptions(choice, ['key', 'all', 'topic', 'partition', 'offset'])
+  const problem = (isPosition || topic !== undefined ? topicProblem(topic) : undefined)
   if (problem !== undefined) throw problem
   if (key !== undefined && !isBytes(key)) throw invalidArgument('key', key, 'a string or bytes')
   if ([key !== undefined, all === true, isPosition].filter(Boolean).length !== 1) {

@@ -421,6 +421,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   ): Promise<T> {
     requireObject('schedule', schedule, "{ topic: 'reports', name: 'report' }")
     const problem = topicProblem(schedule.topic) ?? nameProblem(schedule.name) ??
+      // A listed schedule may stand for its name.
+      ('timing' in schedule ? undefined : optionsProblem(schedule, ['topic', 'name', 'partition'])) ??
       optionsProblem(options, callOptionNames)
     if (problem !== undefined) throw problem
     const name = copyArgument(schedule)

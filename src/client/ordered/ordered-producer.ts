@@ -111,10 +111,12 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /** `orderKey` is the message group. @prefer send */
-  async sendOrdered ({ orderKey, message }: {
+  async sendOrdered (request: {
     readonly orderKey: string
     readonly message: Omit<MessageToSend<Key, Value>, 'partition'>
   }): Promise<SentMessage> {
+    requireKnownOptions(request, ['orderKey', 'message'])
+    const { orderKey, message } = request
     return await this.#sendOne(this.#grouped(message?.topic, orderKey, message))
   }
 

@@ -1,5 +1,5 @@
 /** The public API for reading a topic without a group. The first call loads the implementation. */
-import { type PointInTime, optionsProblem, requireMoment, requireObject, topicProblem } from '../arguments.ts'
+import { type PointInTime, optionsProblem, requireKnownOptions, requireMoment, requireObject, topicProblem } from '../arguments.ts'
 import { guarded } from '../callbacks.ts'
 import { requireIsolation, requireWhole } from '../consumer/consumer-options.ts'
 import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'
@@ -316,7 +316,8 @@ export function requirePartitions (partitions: readonly number[] | undefined): n
 
 function endOf (until: ReadUntil | undefined): TopicReadingOptions['until'] {
   if (until === undefined || until === 'end') return until
-  if (typeof until === 'object' && until !== null && 'time' in until && optionsProblem(until, ['time']) === undefined) {
+  if (typeof until === 'object' && until !== null && 'time' in until) {
+    requireKnownOptions(until, ['time'])
     return { time: requireMoment('time', until.time) }
   }
   throw invalidArgument('until', until, "'end' or { time: new Date('2026-12-01') }")
@@ -324,7 +325,8 @@ function endOf (until: ReadUntil | undefined): TopicReadingOptions['until'] {
 
 export function startOf (from: ReadFrom, name = 'from'): number | Place {
   if (from === 'earliest' || from === 'latest') return from
-  if (typeof from === 'object' && from !== null && optionsProblem(from, ['offset', 'time']) === undefined) {
+  if (typeof from === 'object' && from !== null && ('offset' in from || 'time' in from)) {
+    requireKnownOptions(from, ['offset', 'time'])
     if ('time' in from && !('offset' in from)) return { time: requireMoment('time', from.time) }
     if ('offset' in from && !('time' in from)) {
       requireWhole('offset', from.offset, 0)

@@ -24,6 +24,8 @@ import { produceBatches, type ProduceResult } from '../cluster/wire.ts'
 import { SharedRequests } from '../producer/shared-requests.ts'
 import { isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
 import { checkedInTransaction } from '../producer/outgoing-message.ts'
+import { requireKnownOptions, requirePositionFields } from '../arguments.ts'
+import { isPlainObject } from '../../base/host/realms.ts'
 import { refuseSurplus } from '../surplus-arguments.ts'
 import { DelayedInTransaction } from './delayed-in-transaction.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
@@ -167,10 +169,12 @@ export class OpenTransaction implements Transaction {
       if (typeof owner?.group !== 'string' || owner.group === '') {
         throw invalidArgument('group', group, 'the name of a consumer group, or { group, memberId, generation }')
       }
+      if (isPlainObject(owner)) requireKnownOptions(owner, ['group', 'memberId', 'generation', 'instanceId'])
       if (!Array.isArray(offsets)) {
         throw invalidArgument('offsets', offsets, "a list such as [{ topic: 'orders', partition: 0, offset: 17 }]")
       }
       const next = offsets.map(checkedOffset)
+      for (const offset of offsets) requirePositionFields(offset, ['topicId', 'metadata', 'unfinished'])
       const topicIds = namedIds(offsets)
       if (next.length === 0) return
       this.#isBegun = true
