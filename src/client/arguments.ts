@@ -145,7 +145,9 @@ export function requireKnownOptions (
 
 /** Checks the fields of a message's position. A consumed message or a blocked key may stand for its position. */
 export function requirePositionFields (position: object, more: readonly string[] = []): void {
-  if (!('key' in position || 'waiting' in position)) requireKnownOptions(position, ['topic', 'partition', 'offset', ...more])
+  if (!('key' in position || 'waiting' in position)) {
+    requireKnownOptions(position, ['topic', 'partition', 'offset', ...more])
+  }
 }
 
 /** Converts a Map, in which `Object.entries` and a spread find nothing. Anything else is returned as it is. */

@@ -10,6 +10,7 @@ import {
   type WorkContext
 } from '../../src/index.ts'
 import { until } from '../support/until.ts'
+import { lettersSoFar } from '../support/dead-letters.ts'
 
 type Handler = (message: ConsumedMessage, context?: WorkContext, transaction?: Transaction) => Promise<void>
 
@@ -203,7 +204,7 @@ export class Scene {
   }
 
   async deadLetters (): Promise<number> {
-    return (await Array.fromAsync(this.observer.deadLetters({ group: this.name, topic: this.name }).list())).length
+    return (await lettersSoFar(this.observer, this.name, this.name)).length
   }
 
   /** Returns the processed messages and the group's final state. */

@@ -6,7 +6,14 @@ import { fewestReplicas } from '../../protocol/domain/placement/risks.ts'
 import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import { groupChangeWarnings, topicChangeWarnings } from './settings-without-effect.ts'
 import { withoutUnit } from '../../config/topic-config.ts'
-import { fromMap, optionsProblem, requireKnownOptions, requireObject, requirePositionFields, topicProblem } from '../arguments.ts'
+import {
+  fromMap,
+  optionsProblem,
+  requireKnownOptions,
+  requireObject,
+  requirePositionFields,
+  topicProblem
+} from '../arguments.ts'
 import type { Cluster, CreatedTopic, PartitionInfo, TopicInfo } from '../cluster/cluster.ts'
 import { requireWhole } from '../consumer/consumer-options.ts'
 import { BrokerError, ignoreDenial, withLaterRetry } from '../errors/broker-error.ts'

@@ -57,7 +57,7 @@ function requireChoice (choice: Choice): void {
   const isPosition = partition !== undefined || offset !== undefined
   if (isPosition) requirePositionFields(choice, ['all'])
   else requireKnownOptions(choice, ['key', 'all', 'topic', 'partition', 'offset'])
-  const problem = (isPosition || topic !== undefined ? topicProblem(topic) : undefined)
+  const problem = isPosition || topic !== undefined ? topicProblem(topic) : undefined
   if (problem !== undefined) throw problem
   if (key !== undefined && !isBytes(key)) throw invalidArgument('key', key, 'a string or bytes')
   if ([key !== undefined, all === true, isPosition].filter(Boolean).length !== 1) {

@@ -24,6 +24,7 @@ export type RingMQErrorCode =
   'TRANSACTION_TIMEOUT' |
   'TRANSACTION_ENDED' |
   'DECIDED_OTHERWISE' |
+  'EARLIER_SEND_FAILED' |
   'DESERIALIZER_FAILED' |
   'NOT_READY' |
   'NOT_APPLIED' |
@@ -84,6 +85,7 @@ export type RingMQErrorCode =
  * | `TRANSACTION_TIMEOUT` | the transaction's callback took longer than the `timeout` |
  * | `TRANSACTION_ENDED` | the transaction was used after its callback had finished |
  * | `DECIDED_OTHERWISE` | a check or an operator had already decided the half message differently from the listener |
+ * | `EARLIER_SEND_FAILED` | an ordered message was not sent, because an earlier one of its group has failed |
  * | `INVALID_CONFIG` | a setting was rejected, or a topic's settings do not fit its use |
  * | `UNSUPPORTED_VERSION` | the brokers are older than version 0.7.0, or the call needs RingMQ and they are not |
  * | `NOT_READY` | the table has not loaded yet, or is reloading and takes no writes |

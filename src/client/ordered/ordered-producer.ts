@@ -10,8 +10,10 @@ import {
   messageToSendProblem,
   type RawSend,
   sendFields,
+  SendBatchError,
   type SentMessage
 } from '../producer/message-to-send.ts'
+import { groupTurn, GroupTurns, type Turn } from './group-turns.ts'
 import type { GroupedMessage, OrderedWriter } from './ordered-writer.ts'
 import type { ProducerOptions } from '../producer/producer-options.ts'
 import { type AnySerializers, checkSerializers, serialized } from '../producer/serializers.ts'
@@ -50,15 +52,17 @@ const fields = ['messageGroup', ...sendFields]
 /**
  * Sends messages that stay in order within their message group.
  *
- * Every failure is a `RingMQError`. Later messages of a group may be stored even though an earlier one failed, so
- * resend a failed message only if it may arrive out of order.
+ * Every failure is a `RingMQError`. If a send fails, the sends of its group that are queued behind it fail too, with
+ * `EARLIER_SEND_FAILED`. A send that is made after the failure was reported starts afresh.
  */
 export class OrderedProducer<Key = Bytes, Value = Bytes> {
   readonly #writer: LazyParts<OrderedWriter>
   readonly #serializers: AnySerializers | undefined
+  readonly #turns: GroupTurns
 
   /** Get an instance from `client.orderedProducer()`. @internal */
-  constructor (writer: LazyParts<OrderedWriter>, serializers?: AnySerializers) {
+  constructor (writer: LazyParts<OrderedWriter>, serializers?: AnySerializers, turns = new GroupTurns()) {
+    this.#turns = turns
     this.#writer = writer
     this.#serializers = serializers
   }
@@ -66,7 +70,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
   /** Returns a producer with these serializers that shares this producer's batches, and so its ordering. @internal */
   serializing<K, V> (serializers: AnySerializers | undefined): OrderedProducer<K, V> {
     if (serializers === undefined) return this as OrderedProducer<never, never> as OrderedProducer<K, V>
-    return new OrderedProducer(this.#writer, checkSerializers(serializers))
+    return new OrderedProducer(this.#writer, checkSerializers(serializers), this.#turns)
   }
 
   /**
@@ -76,7 +80,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
    * @example await producer.send({ topic: 'orders', messageGroup: 'anna', value: 'paid' })
    */
   async send (message: OrderedMessage<Key, Value> & { readonly topic: string }): Promise<SentMessage> {
-    return await this.#sendOne(this.#grouped(message?.topic, message?.messageGroup, message))
+    return await this.#sendOne(message?.topic, message?.messageGroup, message)
   }
 
   /** Sends a list, and rejects with a `SendBatchError` if some messages may not be stored. @prefer send */
@@ -87,7 +91,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
     if (!Array.isArray(messages)) {
       throw invalidArgument('messages', messages, "a list such as [{ messageGroup: 'anna', value: 'paid' }]")
     }
-    return await this.#send(messages.map(message => this.#grouped(topic, message.messageGroup, message)))
+    return await this.#send(topic, messages.map(message => message.messageGroup), messages)
   }
 
   /** Like `sendOrderedMessages`, for one message group. @prefer send */
@@ -97,7 +101,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
     messages: ReadonlyArray<MessageContent<Key, Value>>
   ): Promise<SentMessage[]> {
     if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ value: 'paid' }]")
-    return await this.#send(messages.map(content => this.#grouped(topic, messageGroup, content)))
+    return await this.#send(topic, messages.map(() => messageGroup), messages)
   }
 
   /** @prefer send */
@@ -107,7 +111,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
     key: Key | null | undefined,
     value: Value | null
   ): Promise<SentMessage> {
-    return await this.#sendOne(this.#grouped(topic, messageGroup, { key, value }))
+    return await this.#sendOne(topic, messageGroup, { key, value })
   }
 
   /** `orderKey` is the message group. @prefer send */
@@ -117,18 +121,42 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
   }): Promise<SentMessage> {
     requireKnownOptions(request, ['orderKey', 'message'])
     const { orderKey, message } = request
-    return await this.#sendOne(this.#grouped(message?.topic, orderKey, message))
+    return await this.#sendOne(message?.topic, orderKey, message)
   }
 
-  #sendOne (message: GroupedMessage): Promise<SentMessage> {
-    return this.#writer.loaded?.send(message) ?? this.#writer.use(writer => writer.send(message))
+  async #sendOne (topic: string, messageGroup: string, given: MessageContent<Key, Value>): Promise<SentMessage> {
+    const turn = this.#turns.take(topic, messageGroup)
+    try {
+      const message = this.#grouped(topic, messageGroup, given, turn)
+      return await (this.#writer.loaded?.send(message) ?? this.#writer.use(writer => writer.send(message)))
+    } catch (error) {
+      turn.fail()
+      // The calls that follow without an `await` cannot know of the failure.
+      return await Promise.reject(error)
+    } finally {
+      this.#turns.end(turn)
+    }
   }
 
-  async #send (messages: readonly GroupedMessage[]): Promise<SentMessage[]> {
-    return await this.#writer.use(writer => writer.write(messages))
+  async #send (
+    topic: string,
+    groups: readonly string[],
+    given: ReadonlyArray<MessageContent<Key, Value>>
+  ): Promise<SentMessage[]> {
+    const turns = groups.map(group => this.#turns.take(topic, group))
+    try {
+      const messages = given.map((content, i) => this.#grouped(topic, groups[i]!, content, turns[i]!))
+      return await this.#writer.use(writer => writer.write(messages))
+    } catch (error) {
+      // After a SendBatchError, the writer has marked the messages that failed.
+      if (!(error instanceof SendBatchError)) { for (const turn of turns) turn.fail() }
+      return await Promise.reject(error)
+    } finally {
+      for (const turn of turns) this.#turns.end(turn)
+    }
   }
 
-  #grouped (topic: string, messageGroup: string, given: MessageContent<Key, Value>): GroupedMessage {
+  #grouped (topic: string, messageGroup: string, given: MessageContent<Key, Value>, turn: Turn): GroupedMessage {
     if (typeof messageGroup !== 'string' || messageGroup === '') {
       throw invalidArgument('messageGroup', messageGroup, 'a text that the messages of a group have in common')
     }
@@ -136,7 +164,14 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
     if (content?.partition !== undefined && !('offset' in content)) {
       throw invalidArgument('partition', content.partition, 'none, because the message group chooses the partition')
     }
-    const message = { ...content, topic, key: content?.key ?? messageGroup, messageGroup, partition: undefined }
+    const message = {
+      ...content,
+      topic,
+      key: content?.key ?? messageGroup,
+      messageGroup,
+      partition: undefined,
+      [groupTurn]: turn
+    }
     const problem = messageToSendProblem(message, 'key', fields)
     if (problem !== undefined) throw problem
     // Even a message that joins a batch at once is read again if its group moves to another partition.

@@ -3,6 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { setSlotGeneration } from '../../protocol/domain/slot-generation.ts'
 import type { Admission } from '../admission.ts'
 import { GroupSlots } from './group-slots.ts'
+import { groupTurn } from './group-turns.ts'
 import { type RawSend, SendBatchError, type SentMessage } from '../producer/message-to-send.ts'
 import { allSent, sizeOf } from '../producer/message-writer.ts'
 import { isFenced } from '../producer/open-batch.ts'
@@ -66,7 +67,7 @@ export class OrderedWriter {
     try {
       return await this.#writer.messages.send(message, isPart)
     } catch (error) {
-      if (!isFenced(error)) throw error
+      if (!isFenced(error)) throw failed(message, error)
       this.#slots.outdate(slots)
       this.#admission.hold()
       again = this.#storeLater(message, ordinal).finally(() => this.#admission.letGo())
@@ -101,9 +102,19 @@ export class OrderedWriter {
         message.partition = partition
         resolve(this.#store(message, ordinal, true))
       })
-      this.#slots.await(message.topic, message.messageGroup, { ordinal, found, failed: reject })
+      this.#slots.await(message.topic, message.messageGroup, {
+        ordinal,
+        found,
+        failed: error => reject(failed(message, error))
+      })
     })
   }
+}
+
+/** Cuts off the later messages of the group at once, because a call with several messages rejects only in the end. */
+function failed (message: GroupedMessage, error: unknown): unknown {
+  message[groupTurn]?.fail()
+  return error
 }
 
 async function settled (results: ReadonlyArray<Promise<SentMessage> | SentMessage | Error>): Promise<SentMessage[]> {

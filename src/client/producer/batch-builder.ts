@@ -15,6 +15,7 @@ import { varintLength, writeVarint } from '../../protocol/record/varint.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
 import type { ImmediateCondition } from '../delayed/immediate-condition.ts'
 import { RingMQError } from '../errors/error.ts'
+import type { Turn } from '../ordered/group-turns.ts'
 import { HeaderBlock } from './header-block.ts'
 import type { BatchSettings } from './producer-options.ts'
 
@@ -54,6 +55,8 @@ export class BatchBuilder {
   readonly targetBytes: number
   /** The cancels and releases that are sent beside the records. */
   signals: ImmediateCondition[] | undefined
+  /** For ordered messages, the turn of each record. */
+  turns: Turn[] | undefined
   #bytes: Buffer
   #at = batchHeaderBytes
   #count = 0
@@ -122,15 +125,16 @@ export class BatchBuilder {
 
   /** Splits the records into two new batches, of which the first gets `count` records. */
   split (count: number): [BatchBuilder, BatchBuilder] {
-    return this.#divide(index => index < count)
+    return this.divide(index => index < count)
   }
 
   /** Returns a new batch with all records except the one at `index`. */
   without (index: number): BatchBuilder {
-    return this.#divide(other => other !== index)[0]
+    return this.divide(other => other !== index)[0]
   }
 
-  #divide (isFirst: (index: number) => boolean): [BatchBuilder, BatchBuilder] {
+  /** Returns two new batches: one with the records that `isFirst` selects, and one with the rest. */
+  divide (isFirst: (index: number) => boolean): [BatchBuilder, BatchBuilder] {
     const base = this.#baseTimestamp!
     const parts: [BatchBuilder, BatchBuilder] = [
       new BatchBuilder(this.targetBytes, base),
@@ -142,6 +146,7 @@ export class BatchBuilder {
       const part = parts[isFirst(index) ? 0 : 1]
       part.append(key, value, timestampMs, block.fillFrom(headers))
       if (signals.has(index)) part.attach(signals.get(index)!)
+      if (this.turns !== undefined) (part.turns ??= []).push(this.turns[index]!)
     }
     return parts
   }
@@ -186,7 +191,7 @@ export class BatchBuilder {
   reset (): void {
     this.#at = batchHeaderBytes
     this.#count = 0
-    this.#baseTimestamp = this.signals = undefined
+    this.#baseTimestamp = this.signals = this.turns = undefined
     if (this.#bytes.length > this.targetBytes) this.#bytes = Buffer.allocUnsafeSlow(this.targetBytes)
   }
 

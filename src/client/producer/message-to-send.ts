@@ -16,6 +16,7 @@ import {
 import { conditionNames, type Delay } from '../delayed/delay-conditions.ts'
 import type { ImmediateCondition } from '../delayed/immediate-condition.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
+import type { groupTurn, Turn } from '../ordered/group-turns.ts'
 import type { AnyPartitioner } from './producer-options.ts'
 
 /**
@@ -37,6 +38,7 @@ export const condition = Symbol('condition')
 export type RawSend = MessageToSend & {
   readonly [delivery]?: Delay
   readonly [condition]?: ImmediateCondition
+  readonly [groupTurn]?: Turn
 }
 
 /** Where a message was stored. */

@@ -20,6 +20,7 @@ import {
   type SentMessage
 } from './message-to-send.ts'
 import type { BatchResponse } from './open-batch.ts'
+import { groupTurn } from '../ordered/group-turns.ts'
 import { PartitionChoice } from './partitioner.ts'
 import type { BatchSettings } from './producer-options.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
@@ -267,7 +268,9 @@ export class MessageWriter {
     // skip it with compression, which may make an oversized message fit.
     if (sizeOf(message) * 3 <= bytesMax || this.#options.settings.compression !== 'none') return
     const bytes = Buffer.byteLength(message.key ?? '') + Buffer.byteLength(message.value ?? '')
-    if (bytes > bytesMax) throw tooLargeFor(topic, bytes)
+    if (bytes <= bytesMax) return
+    message[groupTurn]?.fail() // the next call may fill a batch and send it, before this one rejects
+    throw tooLargeFor(topic, bytes)
   }
 
   #append (message: RawSend, topic: KnownTopic, partition: number | undefined, nowMs: number): Placed {
@@ -289,6 +292,7 @@ export class MessageWriter {
     if (message[condition] !== undefined && actsIn(message[condition], topic)) {
       queued.batch.attach(message[condition])
     }
+    if (message[groupTurn] !== undefined) (queued.batch.turns ??= []).push(message[groupTurn])
     return { queued, sent: { topic: topic.name, partition: chosen, offset: queued.batch.count - 1 } }
   }
 }
@@ -343,6 +347,7 @@ const offsetFrom = (baseOffset: number, index: number): number => baseOffset < 0
 /** Returns the offset of a message in a batch that may have been split. */
 async function offsetIn (response: BatchResponse, index: number): Promise<number> {
   if (typeof response === 'number') return offsetFrom(response, index)
-  const { first, count, second } = response
+  const { first, count, second, places } = response
+  index = places?.[index] ?? index
   return index < count ? await offsetIn(await first, index) : await offsetIn(await second, index - count)
 }

@@ -16,6 +16,8 @@ interface Split {
   /** The number of messages in the first batch. */
   readonly count: number
   readonly second: Promise<BatchResponse>
+  /** The new index of each message, counted through both batches. It is set only if the split has reordered them. */
+  readonly places?: readonly number[]
 }
 
 export class OpenBatch implements QueuedBatch<BatchBuilder, BatchResponse> {
@@ -55,6 +57,8 @@ export class OpenBatch implements QueuedBatch<BatchBuilder, BatchResponse> {
   }
 
   reject (error: unknown): void {
+    // The messages of a fenced batch are routed again.
+    if (!isFenced(error)) { for (const turn of this.batch.turns ?? []) turn.fail() }
     this.response.catch(() => {}) // the batch's callers handle the error
     this.#waiting?.reject(error)
   }

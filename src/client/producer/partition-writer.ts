@@ -36,6 +36,7 @@ import { beforeDeadline, fillingShare, retryDelayMs } from '../deadlines.ts'
 import { publishRetry } from '../tracing/diagnostics.ts'
 import type { Accumulator, QueuedBatch } from './accumulator.ts'
 import { type BatchResponse, canRepeat, isFenced, mayBeStored, OpenBatch, settled, unconfirmed } from './open-batch.ts'
+import { cutOffError, type Turn } from '../ordered/group-turns.ts'
 import type { Compression } from './producer-options.ts'
 import { sleep } from '../timers.ts'
 import { isStall, type Route, type TopicRouter } from '../cluster/topic-router.ts'
@@ -90,6 +91,8 @@ function splitIndex (
   if (recordErrors.length === count) return undefined
   return errorCode === ErrorCode.MESSAGE_TOO_LARGE || recordErrors.length > 1 ? count >> 1 : recordErrors[0]?.batchIndex
 }
+
+const isCutOff = (turn: Turn): boolean => turn.isCutOff
 
 export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse> {
   readonly #session: ProducerSession
@@ -293,7 +296,8 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     while (!this.#hasFailed && this.#route !== undefined && this.#inFlight < most) {
       const batch = this.#batches[this.#inFlight]
       if (batch === undefined || !(batch.isFull || (batch.isDue && this.#inFlight === 0))) break
-      if (connection.isOpen) this.#store(batch, connection)
+      if (batch.records === undefined && batch.batch.turns?.some(isCutOff) === true) this.#dropCutOff(batch)
+      else if (connection.isOpen) this.#store(batch, connection)
       else {
         this.#hasFailed = true
         this.#lastFailure = new ConnectionError(connection.address, 'ENDED')
@@ -305,6 +309,22 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
       this.#reconnect(this.#hasFailed)
     } else if (this.#route === undefined) this.#reconnect(false)
     else if (this.#batches.length === 0) this.#rest()
+  }
+
+  /** Fails the ordered messages of the next batch that follow a failed one. Those of other groups go on. */
+  #dropCutOff (batch: OpenBatch): void {
+    const turns = batch.batch.turns!
+    const parts = batch.batch.divide(index => !turns[index]!.isCutOff)
+    const [kept, dropped] = parts.map(part => new OpenBatch(part)) as [OpenBatch, OpenBatch]
+    const { count } = kept.batch
+    let [nextKept, nextDropped] = [0, count]
+    const places = turns.map(turn => turn.isCutOff ? nextDropped++ : nextKept++)
+    kept.isFull = true
+    kept.deadlineMs = batch.deadlineMs
+    this.#batches.splice(this.#inFlight, 1, ...count === 0 ? [] : [kept])
+    if (count === 0) kept.resolve(-1)
+    dropped.reject(cutOffError())
+    batch.resolve({ first: kept.response, count, second: dropped.response, places })
   }
 
   #store (batch: OpenBatch, connection: Connection): void {

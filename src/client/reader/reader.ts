@@ -1,5 +1,12 @@
 /** The public API for reading a topic without a group. The first call loads the implementation. */
-import { type PointInTime, optionsProblem, requireKnownOptions, requireMoment, requireObject, topicProblem } from '../arguments.ts'
+import {
+  type PointInTime,
+  optionsProblem,
+  requireKnownOptions,
+  requireMoment,
+  requireObject,
+  topicProblem
+} from '../arguments.ts'
 import { guarded } from '../callbacks.ts'
 import { requireIsolation, requireWhole } from '../consumer/consumer-options.ts'
 import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'

@@ -12,7 +12,8 @@
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { deleteRecords } from '../../protocol/apis/delete-records.ts'
 import { unlessAborted } from '../arguments.ts'
-import { BrokerError, check } from '../errors/broker-error.ts'
+import { GroupAdmin } from '../admin/group-admin.ts'
+import { BrokerError, check, ignoreDenial } from '../errors/broker-error.ts'
 import type { OffsetRange } from '../cluster/cluster.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { retrying } from '../deadlines.ts'
@@ -58,7 +59,7 @@ export class DeadLetterBox {
   /** Yields the dead letters that have been neither redriven nor dropped, in order within each partition. */
   async *letters (signal: AbortSignal = never): AsyncGenerator<DeadLetter> {
     const ranges = await unlessAborted(signal, async () => await this.#ranges())
-    if (ranges === undefined) return
+    if (ranges === undefined) return await this.#requireNames()
     await this.#request(async () => await checkDeadLetters(this.#client.router.cluster, this.#names))
     for await (
       const message of this.#unsettled(ranges, await SettledLetters.among(this.#read(ranges, signal)), signal)
@@ -70,7 +71,10 @@ export class DeadLetterBox {
   /** Redrives (resends to the group) or drops the chosen dead letters, and returns how many. */
   async settle (settlement: Settlement, isChosen: Choice | AsyncChoice, signal: AbortSignal = never): Promise<number> {
     const { router, runTransactions } = this.#client
-    if (await unlessAborted(signal, async () => await this.#ranges()) === undefined) return 0
+    if (await unlessAborted(signal, async () => await this.#ranges()) === undefined) {
+      await this.#requireNames()
+      return 0
+    }
     await this.#request(async () => await checkDeadLetters(router.cluster, this.#names))
     const isReady = settlement === 'drop' ||
       await this.#request(async () => await hasRetryTopic(router.cluster, this.#names))
@@ -112,6 +116,24 @@ export class DeadLetterBox {
       if ((await cluster.existingTopics([deadLetters])).length === 0) return undefined
       return (await cluster.topicWithOffsets(deadLetters, undefined, isolation)).offsets
     })
+  }
+
+  /** Without a dead-letter topic there are no letters, but that is no answer for a misspelt group or topic. */
+  async #requireNames (): Promise<void> {
+    const { cluster } = this.#client.router
+    const { group, topic, deadLetters } = this.#names
+    const [found, topics] = await this.#request(async () =>
+      await Promise.all([
+        new GroupAdmin(cluster).find(group).catch(ignoreDenial),
+        cluster.existingTopics([topic]).catch(ignoreDenial)
+      ])
+    )
+    if (found !== undefined && topics?.length !== 0) return
+    const missing = found === undefined ? `group ${group}` : `topic ${topic}`
+    throw new RingMQError(
+      'NOT_FOUND',
+      `neither ${missing} nor the topic ${deadLetters} was found; check the name, or start the group's consumer first`
+    )
   }
 
   /** Retries a lookup while brokers are unavailable, until the client's timeout. */

@@ -71,7 +71,10 @@ interface Opened {
   readonly handler: FailureHandler
 }
 
-/** Lists, resends (redrives) and drops a topic's messages that a group gave up on. All errors are `RingMQError`s. */
+/**
+ * Lists, resends (redrives) and drops a topic's messages that a group gave up on. All errors are `RingMQError`s, with
+ * the code `NOT_FOUND` for an unknown group or topic.
+ */
 export class DeadLetters<Key = Buffer, Value = Buffer> {
   readonly #options: DeadLettersOptions
   readonly #policy: CheckedPolicy

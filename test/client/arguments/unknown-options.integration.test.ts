@@ -29,7 +29,10 @@ function data<T extends object> (object: T): T {
 const work = (): void => {}
 const message = { topic, value: 'a' }
 const consumed = { ...message, partition: 0, offset: 0, timestamp: Date.now(), key: null, headers: data({}) }
-const listener = data({ executeLocalTransaction: () => 'commit' as const, checkLocalTransaction: () => 'commit' as const })
+const listener = data({
+  executeLocalTransaction: () => 'commit' as const,
+  checkLocalTransaction: () => 'commit' as const
+})
 const ofGroup = { group, topics: [topic] }
 const half = { ...ofGroup, listener }
 const [serializers, deserializers] = [{ value: String }, { value: String }]
@@ -40,7 +43,13 @@ const newJob = { topic, body: '' }
 const flow = { ...newJob, children: [newJob] }
 const config = data({ 'retention.ms': '1d' })
 const later = new Date(Date.now() + 3_600_000)
-const ofMember = { getAssignment: [], pause: [topic, 0], resume: [topic, 0], seek: [topic, 0, { offset: 0 }], close: [{}] }
+const ofMember = {
+  getAssignment: [],
+  pause: [topic, 0],
+  resume: [topic, 0],
+  seek: [topic, 0, { offset: 0 }],
+  close: [{}]
+}
 
 /** Runs a call on an object of a type. */
 type Subject = (call: (subject: object) => unknown) => unknown
@@ -160,7 +169,11 @@ const table: Record<string, [Subject, Record<string, unknown[]>]> = {
     poll: [0],
     commitOffset: [topic, 0, 0]
   }],
-  TransactionalConsumer: [on(() => client.transactionalConsumer(ofGroup)), { ...ofMember, run: [work, {}], forEach: [work, {}] }],
+  TransactionalConsumer: [on(() => client.transactionalConsumer(ofGroup)), {
+    ...ofMember,
+    run: [work, {}],
+    forEach: [work, {}]
+  }],
   RetryingConsumer: [on(() => client.retryingConsumer(ofGroup)), { ...ofMember, forEach: [work, {}] }],
   ShareConsumer: [on(() => client.shareConsumer(ofGroup)), { run: [work, {}], close: [{}] }],
   Reader: [on(() => client.reader({ topic })), {
@@ -272,7 +285,9 @@ function* withUnknownField (value: unknown): Generator<unknown> {
 async function refuses (t: Test, option: string, title: string, call: () => unknown): Promise<void> {
   const run = async (): Promise<unknown> => {
     const result = await call()
-    return Object.prototype.toString.call(result) === '[object AsyncGenerator]' ? await (result as AsyncGenerator).next() : result
+    return Object.prototype.toString.call(result) === '[object AsyncGenerator]'
+      ? await (result as AsyncGenerator).next()
+      : result
   }
   await t.rejects(run, { code: 'INVALID_ARGUMENT', message: new RegExp(`\\b${option}\\b`) }, title)
 }
@@ -285,7 +300,9 @@ t.test('the table has every public call', async t => {
   const calls = [...types.exports.keys()].filter(name => !isOther.test(name)).flatMap(name =>
     types.describe(name).calls.map(({ title }) => title.split('(')[0]!).filter(title => /^\w+\.\w+$/.test(title))
   )
-  const listed = Object.entries(table).flatMap(([type, [, methods]]) => Object.keys(methods).map(name => `${type}.${name}`))
+  const listed = Object.entries(table).flatMap(([type, [, methods]]) =>
+    Object.keys(methods).map(name => `${type}.${name}`)
+  )
   t.strictSame([...new Set(calls).symmetricDifference(new Set(listed))], [])
 })
 
@@ -326,13 +343,18 @@ t.test('a message cannot have a field that its call cannot honour', async t => {
     [needDelay, (message: object) => producer.send({ ...consumed, ...message })],
     [['cancelDelayed', 'messageGroup'], (message: object) => producer.send({ ...consumed, ...message, delay: '1h' })],
     [[...needDelay, 'idempotencyKey', 'cancel', 'release'], inTransaction],
-    [except('delay', 'timestamp', 'messageGroup'), (message: object) => client.orderedProducer().send({ topic, value: 'a', ...message, messageGroup: 'a' })],
+    [
+      except('delay', 'timestamp', 'messageGroup'),
+      (message: object) => client.orderedProducer().send({ topic, value: 'a', ...message, messageGroup: 'a' })
+    ],
     [except('partition', 'timestamp'), message => delayed.produceDelayedAfter(message, '1h')],
     [except('partition'), message => delayed.setSchedule('a', message, { every: '1h' })],
     [except('partition', 'timestamp'), message => client.halfMessageProducer(half).sendTransactional(message)]
   ]
   for (const [names, send] of cases) {
-    for (const name of names) await refuses(t, name, `${name} in ${send}`, () => send({ ...message, [name]: values[name] } as never))
+    for (const name of names) {
+      await refuses(t, name, `${name} in ${send}`, () => send({ ...message, [name]: values[name] } as never))
+    }
   }
 })
 

@@ -1,6 +1,7 @@
 /** The work of a handler that uses every other part of its client, before and after something happens around it. */
 import assert from 'node:assert/strict'
 import { type RingMQ, TransactionState } from '../../../src/index.ts'
+import { lettersSoFar } from '../../support/dead-letters.ts'
 
 const input = ['a', 'b', 'c']
 const onError = (): void => {}
@@ -33,7 +34,7 @@ export async function useEveryPart (client: RingMQ, name: string, meanwhile: () 
     table.set(name, 'done'),
     client.jobs().put('output', name),
     client.admin().getTopicInfo('output'),
-    Array.fromAsync(client.deadLetters({ topic: 'input', group: name }).list())
+    lettersSoFar(client, name, 'input')
   ])
   await table.close()
 }

@@ -8,6 +8,7 @@ import { until } from '../../support/until.ts'
 import { useEveryPart } from './client-parts.ts'
 import { type Context, Handlers, policy, quickHandlerNames } from './handlers.ts'
 import { Leftovers } from './leftovers.ts'
+import { lettersSoFar } from '../../support/dead-letters.ts'
 
 type Kind = 'task' | 'share consumer' | 'retrying consumer' | 'retrying consumer that waits'
 type FullContext = Context & { readonly postponements: number }
@@ -171,8 +172,7 @@ export class Service {
   async #storedFailures (): Promise<string[]> {
     const topic = this.#topic('second')
     if (this.kind === 'task') return (await this.#observer.jobs().peekBatch(topic, 'buried', 100)).map(nameOfJob)
-    const letters = this.#observer.deadLetters({ topic, group: this.#name }).list()
-    return await Array.fromAsync(letters, ({ value }) => String(value))
+    return (await lettersSoFar(this.#observer, this.#name, topic)).map(({ value }) => String(value))
   }
 }
 

@@ -12,6 +12,7 @@ import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { connect, numbers } from '../consumer-kit.ts'
 import { resetWarnings } from '../../support/warnings.ts'
+import { lettersSoFar } from '../../support/dead-letters.ts'
 
 resetWarnings(t)
 const broker = await openBroker(t, { threads: 1 })
@@ -39,7 +40,7 @@ const down = (): never => {
   throw new TryAgainError('down')
 }
 const silent = (): Promise<never> => new Promise(() => {})
-const lettersOf = (topic: string) => Array.fromAsync(client.deadLetters({ group: topic, topic }).list())
+const lettersOf = (topic: string) => lettersSoFar(client, topic, topic)
 
 type See = (message: ConsumedMessage<Buffer, number>) => unknown
 type Options = Pick<GroupOptions<Buffer, number>, 'group' | 'deserializers' | 'onError'> & { topics: string[] }

@@ -6,6 +6,7 @@ import type { Consumer } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { connect } from '../consumer-kit.ts'
+import { lettersSoFar } from '../../support/dead-letters.ts'
 
 t.jobs = 10
 const broker = await openBroker(t)
@@ -110,10 +111,9 @@ for (const [when, length] of [['while it runs', 20], ['while it is down', 20], [
     for (const name of [topic, retryNames(topic, group).deadLetters]) await client.admin().deleteTopic(name)
     const consumer = when === 'while it runs' ? first : start()
     await until(() => topicsOf(consumer).join() === retryNames(topic, group).retries)
-    const letters = client.deadLetters({ group, topic })
     await until(async () => {
       await broker.clock.advance('1m')
-      return (await Array.fromAsync(letters.list())).length > 0
+      return (await lettersSoFar(client, group, topic)).length > 0
     })
     t.same([...attempts], ['true 1', 'true 2', 'true 3'])
     t.notOk((await client.admin().listTopics()).some(({ name }) => name === topic))

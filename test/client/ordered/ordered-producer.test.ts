@@ -1,4 +1,5 @@
 /** Messages of groups, before a broker that runs. */
+import { randomBytes } from 'node:crypto'
 import t, { type Test } from 'tap'
 import { type OrderedMessage, type OrderedProducer, RingMQ, type SentMessage } from '../../../src/index.ts'
 import { createPartitions } from '../../../src/protocol/apis/create-partitions.ts'
@@ -102,3 +103,33 @@ t.test('every way to send, and what is refused', async t => {
     message: 'there is no option partitioner'
   })
 })
+
+for (
+  const [cause, compression, paid] of [
+    ['is invalid', 'none', 20 as never],
+    ['is too large for the client', 'none', randomBytes(3000)],
+    ['is rejected by the broker', 'gzip', randomBytes(3000)]
+  ] as const
+) {
+  t.test(`the sends behind one that ${cause} fail too, but only in its group`, async t => {
+    const { address, client } = await open(t, 0)
+    await client.admin().createTopic({ name: 'orders', partitions: 1, config: { 'max.message.bytes': '2000' } })
+    const producer = client.orderedProducer({ compression })
+    const send = (messageGroup: string, value: string | Buffer) =>
+      producer.send({ topic: 'orders', messageGroup, value }).then(({ offset }) => offset, ({ code }) => code)
+    // In the first round, the messages wait for the partitions of their groups.
+    for (const round of [0, 1]) {
+      const [placed, failed, ...later] = await Promise.all([
+        send('anna', 'placed'),
+        send('anna', paid),
+        send('anna', 'shipped'),
+        send('ben', 'placed'),
+        send('anna', 'arrived')
+      ])
+      t.match(failed, /^(INVALID_ARGUMENT|MESSAGE_TOO_LARGE)$/)
+      t.strictSame([placed, ...later], [3 * round, 'EARLIER_SEND_FAILED', 3 * round + 1, 'EARLIER_SEND_FAILED'])
+      t.equal(await send('anna', 'paid'), 3 * round + 2)
+    }
+    t.equal((await recordsIn(address, 'orders')).length, 6)
+  })
+}

@@ -7,6 +7,7 @@ import {
   type RetryingConsumerOptions,
   RingMQ
 } from '../../../src/index.ts'
+import { lettersSoFar } from '../../support/dead-letters.ts'
 
 export const soon = { maxRetries: 2, initialDelay: 20, maxDelay: 50 } as const
 export const billing = { group: 'billing', topics: ['orders'], retry: soon } satisfies RetryingConsumerOptions
@@ -55,5 +56,5 @@ export function run (
 }
 
 export async function deadLettersOf (client: RingMQ, group = 'billing', topic = 'orders'): Promise<DeadLetter[]> {
-  return await Array.fromAsync(client.deadLetters({ group, topic }).list())
+  return await lettersSoFar(client, group, topic)
 }

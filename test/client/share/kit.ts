@@ -11,6 +11,7 @@ import {
   type ShareHandler
 } from '../../../src/index.ts'
 import { until } from '../../support/until.ts'
+import { lettersSoFar } from '../../support/dead-letters.ts'
 
 let stages = 0
 
@@ -69,7 +70,7 @@ export class Stage {
   }
 
   async deadLetters (): Promise<DeadLetter[]> {
-    return await Array.fromAsync(this.client.deadLetters({ group: this.name, topic: this.name }).list())
+    return await lettersSoFar(this.client, this.name, this.name)
   }
 }
 

@@ -9,6 +9,7 @@ import { group, openNumbers } from '../consumer-kit.ts'
 import { run } from '../retries/kit.ts'
 import { type EndedSpan, startSdk } from './span-kit.ts'
 import { recordsIn } from '../transaction-kit.ts'
+import { lettersSoFar } from '../../support/dead-letters.ts'
 
 const spans = await startSdk()
 t.beforeEach(() => spans.reset())
@@ -148,8 +149,7 @@ t.test('a message that fails keeps its trace until it is a dead letter', async t
     seen.push(message)
     throw new RangeError('no number')
   })
-  const letters = async (): Promise<object[]> =>
-    await Array.fromAsync(client.deadLetters({ group: 'readers', topic: 'numbers' }).list())
+  const letters = async (): Promise<object[]> => await lettersSoFar(client, 'readers', 'numbers')
   await until(async () => (await letters()).length === 1)
   await stop()
   const [sent] = await spans.named('send numbers')

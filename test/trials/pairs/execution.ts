@@ -12,6 +12,7 @@ import type { Entry, History, Send, Topic, Transaction } from './history.ts'
 import type { Host } from './host.ts'
 import { idOf, Members, receiptTopic } from './members.ts'
 import { type Message, type Program, reads, shown, type Step, type TopicName, topicNames } from './program.ts'
+import { lettersSoFar } from '../../support/dead-letters.ts'
 
 const membersMax = 2
 /** No consumer waits this long for anything: not for a back-off, nor to notice a topic or a partition. */
@@ -277,7 +278,7 @@ export class Execution {
   async #lettersOf ({ name, history: { group, events } }: Members, topic: TopicName): Promise<DeadLetter[]> {
     const hasHandled = events.some(event => event.is === 'handling' && event.place.startsWith(topic))
     if ((group.kind !== 'retrying' && group.kind !== 'share') || !reads(group, topic) || !hasHandled) return []
-    return await Array.fromAsync(this.#operator.deadLetters({ group: name, topic }).list())
+    return await lettersSoFar(this.#operator, name, topic)
   }
 
   #note (text: string): void {
