@@ -26,7 +26,6 @@ const topics: Readonly<Record<string, Topic>> = {
     types: [
       'RingMQ',
       'RingMQOptions',
-      'StrictRingMQ',
       'SecurityOptions',
       'RingMQError',
       'hasCode',

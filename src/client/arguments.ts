@@ -172,7 +172,7 @@ export function messageProblem (message: RawMessage): RingMQError | undefined {
       return new RingMQError('INVALID_ARGUMENT', `there is no field messages; ${sendForms}`)
     }
     return topicProblem(topic) ??
-      invalidArgument('value', value, 'text, a Uint8Array or null; use JSON.stringify to send an object')
+      invalidArgument('value', value, 'text, a Uint8Array or null; use JSON.stringify or serializers to send an object')
   }
   if (key !== undefined && key !== null && !isBytes(key)) return invalidArgument('key', key, 'text or a Uint8Array')
   return topicProblem(topic) ?? (headers === undefined ? undefined : headersProblem(headers))

@@ -10,7 +10,6 @@ export { TryAgainError } from './errors/try-again-error.ts'
 export { withContext } from './consumer/deserializers.ts'
 export { asDuration, asError, asSize, hasCode, type KnownErrorCode, skipTombstones } from './narrowing.ts'
 export { RingMQ } from './ringmq.ts'
-export type { StrictRingMQ } from './strict.ts'
 export type { RingMQOptions } from './cluster/cluster-options.ts'
 export type {
   Credential,
@@ -42,7 +41,12 @@ export type { MoveWait, WaitingMoves } from '../protocol/domain/placement/move-w
 export type { ExposedPartition } from '../protocol/domain/placement/risks.ts'
 export type { RestrictionOptions, UserOptions, UserSummary } from './admin/security-admin.ts'
 export type { Consumer, EachOptions } from './consumer/consumer.ts'
-export type { DeserializerContext, DeserializerOptions, Deserializers } from './consumer/deserializers.ts'
+export type {
+  DeserializerContext,
+  DeserializerOptions,
+  Deserializers,
+  RequiredDeserializers
+} from './consumer/deserializers.ts'
 export type { GroupConsumer } from './consumer/group-consumer.ts'
 export type { CloseOptions } from './runs.ts'
 export type { TransactionalConsumer } from './transactions/transactional-consumer.ts'

@@ -11,6 +11,7 @@ import { clusterAt, type RingMQOptions } from './cluster/cluster-options.ts'
 import type { Cluster, ClusterOptions } from './cluster/cluster.ts'
 import { Consumer } from './consumer/consumer.ts'
 import type { ConsumerOptions, TransactionalConsumerOptions } from './consumer/consumer-options.ts'
+import type { RequiredDeserializers } from './consumer/deserializers.ts'
 import { GroupConsumer } from './consumer/group-consumer.ts'
 import { type CloseOptions, Runs } from './runs.ts'
 import { DelayedProducer, type DelayedProducerOptions } from './delayed/delayed-producer.ts'
@@ -171,7 +172,9 @@ export class RingMQ {
    *
    * @example await client.consumer({ group: 'mails', topics: ['orders'] }).forEach(({ value }) => sendMail(value))
    */
-  consumer<Key = Buffer, Value = Buffer> (options: ConsumerOptions<Key, Value>): Consumer<Key, Value> {
+  consumer<Key = Buffer, Value = Buffer> (
+    options: ConsumerOptions<Key, Value> & RequiredDeserializers<Key, Value>
+  ): Consumer<Key, Value> {
     return new Consumer(options, this.#runs, this.#open)
   }
 
@@ -181,7 +184,9 @@ export class RingMQ {
    * @example
    * for await (const { offset, value } of client.reader({ topic: 'orders' })) console.log(offset, String(value))
    */
-  reader<Key = Buffer, Value = Buffer> (options: ReaderOptions<Key, Value>): Reader<Key, Value> {
+  reader<Key = Buffer, Value = Buffer> (
+    options: ReaderOptions<Key, Value> & RequiredDeserializers<Key, Value>
+  ): Reader<Key, Value> {
     return new Reader(options, this.#runs, this.#open)
   }
 
@@ -194,7 +199,9 @@ export class RingMQ {
    * await prices.set('lamp', 20)
    * console.log(prices.get('lamp'))
    */
-  table<Key = Buffer, Value = Buffer> (options: TableOptions<Key, Value>): Table<Key, Value> {
+  table<Key = Buffer, Value = Buffer> (
+    options: TableOptions<Key, Value> & RequiredDeserializers<Key, Value>
+  ): Table<Key, Value> {
     return new Table(options, this.producer(), this.#runs, this.#open)
   }
 
@@ -207,7 +214,7 @@ export class RingMQ {
    * await consumer.forEach(({ key, value }, tx) => { tx.send({ topic: 'invoices', key, value: invoiceOf(value) }) })
    */
   transactionalConsumer<Key = Buffer, Value = Buffer> (
-    options: TransactionalConsumerOptions<Key, Value>
+    options: TransactionalConsumerOptions<Key, Value> & RequiredDeserializers<Key, Value>
   ): TransactionalConsumer<Key, Value> {
     return new TransactionalConsumer(options, this.#runs, this.#open)
   }
@@ -221,7 +228,7 @@ export class RingMQ {
    * await consumer.forEach(({ value }) => sendMail(value))
    */
   retryingConsumer<Key = Buffer, Value = Buffer> (
-    options: RetryingConsumerOptions<Key, Value>
+    options: RetryingConsumerOptions<Key, Value> & RequiredDeserializers<Key, Value>
   ): RetryingConsumer<Key, Value> {
     return new RetryingConsumer(options, this.#runs, this.#open)
   }
@@ -234,7 +241,9 @@ export class RingMQ {
    * const consumer = client.shareConsumer({ group: 'mails', topics: ['orders'], orderBy: 'key' })
    * await consumer.forEach(({ value }) => sendMail(value), { concurrency: 20 })
    */
-  shareConsumer<Key = Buffer, Value = Buffer> (options: ShareConsumerOptions<Key, Value>): ShareConsumer<Key, Value> {
+  shareConsumer<Key = Buffer, Value = Buffer> (
+    options: ShareConsumerOptions<Key, Value> & RequiredDeserializers<Key, Value>
+  ): ShareConsumer<Key, Value> {
     return new ShareConsumer(options, this.#runs, this.#open)
   }
 
@@ -298,7 +307,7 @@ refuseSurplusArguments(GroupConsumer)
 refuseSurplusArguments(Consumer, ['run', 'forEach'])
 refuseSurplusArguments(TransactionalConsumer, ['run', 'forEach'])
 refuseSurplusArguments(RetryingConsumer, ['forEach'])
-refuseSurplusArguments(ShareConsumer, ['run'])
+refuseSurplusArguments(ShareConsumer, ['forEach'])
 refuseSurplusArguments(Reader)
 refuseSurplusArguments(Table, ['ready', 'catchUp'])
 refuseSurplusArguments(DeadLetters, ['list', 'show', 'redrive', 'drop', 'handleFailedMessage'])

@@ -37,6 +37,16 @@ export interface DeserializerOptions<Key = Buffer, Value = Buffer> {
   readonly deserializers?: Deserializers<Key | PromiseLike<Key>, Value | PromiseLike<Value>> | undefined
 }
 
+/**
+ * Type arguments convert nothing. This makes the compiler ask for a deserializer for each type that a `Buffer` does not
+ * fit.
+ *
+ * @opaque
+ */
+export type RequiredDeserializers<Key, Value> = NoInfer<DeserializerFor<Key, 'key'> & DeserializerFor<Value, 'value'>>
+type DeserializerFor<T, Field extends string> = [Buffer] extends [T] ? unknown
+  : { readonly deserializers: Readonly<Record<Field, object>> }
+
 /** What a deserializer that is wrapped in `withContext` learns about its message. */
 export interface DeserializerContext {
   /** The message's topic. For a retried message, it is the original one. */

@@ -12,6 +12,7 @@ import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { connect, numbers } from '../consumer-kit.ts'
 import { resetWarnings } from '../../support/warnings.ts'
+import type { RequiredDeserializers } from '../../../src/client/index.ts'
 import { lettersSoFar } from '../../support/dead-letters.ts'
 
 resetWarnings(t)
@@ -43,7 +44,10 @@ const silent = (): Promise<never> => new Promise(() => {})
 const lettersOf = (topic: string) => lettersSoFar(client, topic, topic)
 
 type See = (message: ConsumedMessage<Buffer, number>) => unknown
-type Options = Pick<GroupOptions<Buffer, number>, 'group' | 'deserializers' | 'onError'> & { topics: string[] }
+type Options =
+  Pick<GroupOptions<Buffer, number>, 'group' | 'deserializers' | 'onError'> &
+  RequiredDeserializers<Buffer, number> &
+  { topics: string[] }
 interface Started {
   readonly consumer: { close(): Promise<void>, seek?(topic: string, partition: number, to: number): Promise<void> }
   readonly running: Promise<unknown>

@@ -22,10 +22,10 @@ export function watch (client: RingMQ, topic: string, options: Partial<TableOpti
   const errors: unknown[] = []
   const table = client.table({
     topic,
-    deserializers: { key: String, value: String },
     onChange: ({ key, value = '-', previous = '-' }) => changes.push(`${key}: ${previous} > ${value}`),
     onError: error => errors.push(error),
-    ...options
+    ...options,
+    deserializers: { key: options.deserializers?.key ?? String, value: options.deserializers?.value ?? String }
   })
   return { table, changes, errors }
 }

@@ -37,7 +37,6 @@ const manualSurroundings = `
 declare const client: import('ringmq').RingMQ, consumer: import('ringmq').Consumer, lines: string[]
 declare const message: import('ringmq').ConsumedMessage, queue: import('ringmq/jobs').JobQueue
 declare const RingMQ: typeof import('ringmq').RingMQ, startBroker: typeof import('ringmq').startBroker
-type StrictRingMQ = import('ringmq').StrictRingMQ
 declare const Task: typeof import('ringmq/jobs').Task
 type TaskOf<Value, Result = unknown> = import('ringmq/jobs').Task<Value, Result>
 declare const emails: TaskOf<{ to: string }>, imports: TaskOf<{ url: string }>, index: TaskOf<{ document: number }>

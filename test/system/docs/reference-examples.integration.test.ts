@@ -21,7 +21,7 @@ const shortNames: Readonly<Record<string, string>> = {
 
 /** What the program around an example has. */
 const surroundings = `
-import { type Broker, type ConsumedMessage, RingMQ, startBroker, type StrictRingMQ, type TransactionListener, TryAgainError, withContext } from '${root}/src/index.ts'
+import { type Broker, type ConsumedMessage, RingMQ, startBroker, type TransactionListener, TryAgainError, withContext } from '${root}/src/index.ts'
 import { asDuration, asError, asSize, hasCode, skipTombstones } from '${root}/src/index.ts'
 import { type Job, JobQueue, PermanentError, Task } from '${root}/src/jobs/index.ts'
 declare const broker: Broker, client: RingMQ, id: string, job: Job, lines: string[], listener: TransactionListener, message: ConsumedMessage, password: string, queue: JobQueue

@@ -1,15 +1,13 @@
-/** What an editor says: it strikes out exactly the unsafe calls of a strict client, and infers the right types. */
-import { globSync } from 'node:fs'
+/** What an editor says: it refuses types that no deserializer makes, and infers the right types. */
 import { join } from 'node:path'
 import t from 'tap'
 import ts from 'typescript'
 import { useCurrentBuild } from '../../../scripts/build/current.mjs'
-import { blocksOf, root } from '../docs/pages.ts'
+import { root } from '../docs/pages.ts'
 
-const strictType = "import('ringmq').StrictRingMQ"
 const surroundings = `
 declare const RingMQ: typeof import('ringmq').RingMQ, queue: import('ringmq/jobs').JobQueue
-declare const client: ${strictType}
+declare const client: import('ringmq').RingMQ
 const [producer, delayed] = [client.producer(), client.delayedProducer()]
 `
 
@@ -51,19 +49,7 @@ const unsafe = [
   ]),
   "client.consumer<string, Order>({ group: 'g', topics: ['t'] })",
   '(): mq.Consumer<Buffer, Order> => client.consumer(ofGroup)',
-  'client.table({ ...ofTopic, serializers: { value: write } })',
-  ...writers.flatMap(([name]) => [
-    `client.${name}<string, Order>()`,
-    `client.${name}<string, Order>({})`,
-    `client.${name}<number, Order>({ serializers: { value: write } })`
-  ]),
-  ...["delayName: 'a'", 'delayName: maybe', "hold: '1h'", 'replace: true', 'priority: 1']
-    .map(field => `producer.send({ ...message, ${field} })`),
-  "producer.send({ topic: 't', value: anything, replace: true, delay: undefined })",
-  'producer.sendBatch([message, { ...message, delay: 0, priority: 1 }, { ...message, priority: 2 }])',
-  'producer.sendBatch([1].map(priority => ({ ...message, priority })))',
-  "client.producer({ serializers: { value: write } }).send({ topic: 't', value: order, priority: 1 })",
-  "delayed.send({ ...message, cancel: 'a' })"
+  'client.table({ ...ofTopic, serializers: { value: write } })'
 ]
 
 const safe = [
@@ -76,9 +62,9 @@ const safe = [
     `client.${name}({ ...${base}, deserializers: { key: bytes => bytes.length, value: withContext(parse) } })`,
     `client.${name}<Buffer, Order>({ ...${base}, deserializers: { value: bytes => JSON.parse(String(bytes)) } })`,
     `client.${name}<string, Order>({ ...${base}, deserializers: { key: String, value: parse } })`,
-    `(deserializers: mq.Deserializers<string, Order>) => client.${name}({ ...${base}, deserializers })`,
-    `(options: mq.${options}<string, Order>) => client.${name}(options)`,
-    `<K, V>(options: mq.${options}<K, V>) => client.${name}<K, V>(options)`,
+    `(deserializers: { key: (bytes: Buffer) => string, value: typeof parse }) => client.${name}({ ...${base}, deserializers })`,
+    `(options: mq.${options}<Buffer, unknown>) => client.${name}(options)`,
+    `<K, V>(options: mq.${options}<K, V> & mq.RequiredDeserializers<K, V>) => client.${name}<K, V>(options)`,
     `<V>(value: (bytes: Buffer) => V) => client.${name}({ ...${base}, deserializers: { value } })`,
     `(options: Parameters<mq.RingMQ['${name}']>[0]) => is<mq.${options}<unknown, unknown>>()(options)`,
     `client.${name}.bind(client)`
@@ -98,7 +84,6 @@ const safe = [
     `<K, V>(options: mq.${options}<K, V>) => client.${name}(options)`
   ]),
   '(): [mq.RingMQ, mq.Producer, mq.DelayedProducer] => [client, producer, delayed]',
-  '(plain: mq.RingMQ): mq.StrictRingMQ => plain',
   '(tx: mq.Transaction | undefined, more: mq.MessageToSend) => [(tx ?? producer).send(message), (tx ?? producer).send(more)]',
   '(tx: mq.Transaction | undefined) => (tx ?? delayed).send({ ...message, delay: 1 })',
   "producer.send({ ...message, cancel: 'a', delay: new Date() })",
@@ -147,17 +132,12 @@ const wrong = [
   'is<string>()(order)'
 ]
 
-const calls = /\.(\w*(consumer|producer)|reader|table|send|sendBatch)[<(]/i
-const examples = ['README.md', ...globSync('docs/**/*.md', { cwd: root })].flatMap(page => blocksOf(page, 'js', 'ts'))
-  .filter(({ code }) => calls.test(code))
-  .map(({ code, place }) => ({ place, code: code.replace(/(?<=const \w+)(?= = new RingMQ)/g, `: ${strictType}`) }))
 const lines = [...unsafe, ...safe, ...wrong]
 
 const folder = join(import.meta.dirname, 'in-the-editor')
 const files = new Map([
   [join(folder, 'surroundings.ts'), surroundings],
-  [join(folder, 'cases.ts'), head + lines.map(line => `;(${line})\n`).join('')],
-  ...examples.map(({ code, place }) => [join(folder, `${place.replace(/\W/g, '-')}.ts`), `${code}\nexport {}`] as const)
+  [join(folder, 'cases.ts'), head + lines.map(line => `;(${line})\n`).join('')]
 ])
 
 useCurrentBuild()
@@ -180,35 +160,13 @@ const service = ts.createLanguageService({
     paths: { ringmq: [join(root, 'dist/index.d.ts')], 'ringmq/*': [join(root, 'dist/*/index.d.ts')] }
   })
 })
-const [, cases, ...exampleFiles] = [...files.keys()] as [string, string, ...string[]]
+const [, cases] = [...files.keys()] as [string, string]
 
-const marksIn = (path: string): ts.Diagnostic[] =>
-  service.getSuggestionDiagnostics(path).filter(({ reportsDeprecated }) => reportsDeprecated)
 function linesOf (diagnostics: readonly ts.Diagnostic[]): string[] {
   return [...new Set(diagnostics.map(({ file, start }) => file!.getLineAndCharacterOfPosition(start!).line))]
     .sort((a, b) => a - b).map(line => lines[line - head.split('\n').length + 1] ?? `line ${line}`)
 }
 
-t.test('unsafe calls compile, and only mistakes do not', async t => {
-  t.same(linesOf(service.getSemanticDiagnostics(cases)), wrong)
-})
-
-t.test('exactly the unsafe calls are marked as deprecated', async t => {
-  t.same(linesOf(marksIn(cases)), unsafe)
-})
-
-t.test('no example of the manual is marked', async t => {
-  t.ok(exampleFiles.length > 40)
-  t.same(exampleFiles.filter(path => marksIn(path).length > 0), [])
-})
-
-t.test('completions and tooltips describe the methods, and not their deprecated overloads', async t => {
-  const at = files.get(cases)!.indexOf('client.producer()') + 'client.'.length
-  const { entries } = service.getCompletionsAtPosition(cases, at, {})!
-  t.same(entries.filter(({ kindModifiers }) => kindModifiers?.includes('deprecated')), [])
-  const details = service.getCompletionEntryDetails(cases, at, 'consumer', {}, undefined, {}, undefined)!
-  t.match(ts.displayPartsToString(details.documentation), /^Creates a consumer/)
-  const tooltip = service.getQuickInfoAtPosition(cases, at)!
-  t.match(ts.displayPartsToString(tooltip.documentation), /^Returns a producer/)
-  t.notMatch([...details.tags ?? [], ...tooltip.tags ?? []].map(({ name }) => name).join(), 'deprecated')
+t.test('exactly the unsafe calls and the mistakes do not compile', async t => {
+  t.same(linesOf(service.getSemanticDiagnostics(cases)), [...unsafe, ...wrong])
 })

@@ -39,6 +39,10 @@ const cutoff: Break = {
 /** What fails with today's package. */
 const breaks: Readonly<Record<string, Break>> = {
   'docs/guides/failure-policy.md': forEach,
+  'docs/guides/sdk.md': {
+    step: 'The type `StrictRingMQ` is removed',
+    edits: { ', type StrictRingMQ': '', ': StrictRingMQ': '' }
+  },
   'docs/guides/share-groups.md': forEach,
   'docs/guides/stopping.md': forEach,
   'docs/guides/webhooks.md': forEach,
