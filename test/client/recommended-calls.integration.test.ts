@@ -46,7 +46,7 @@ t.test('an invalid field is rejected by its name', async t => {
   const message = { topic: 'invalid', value: 'x' }
   await t.rejects(producer.send({ ...message, delay: new Date(NaN) }), { message: /^delay: / })
   await t.rejects(producer.send({ ...message, idempotencyKey: '' }), { message: /^idempotencyKey: / })
-  await t.rejects(producer.send({ ...message, delay: 1, idempotencyKey: '' }), { message: /^idempotencyKey: / })
+  await t.rejects(producer.send({ ...message, delay: 1, idempotencyKey: 'a' }), { message: /use delayName/ })
   await t.rejects(producer.send({ ...message, delay: 1, replace: true }), { message: /needs a delayName/ })
   await t.rejects(delayed.send(message), { message: /^delay: / })
   t.throws(() => new RingMQ({ brokers: broker.address, timeout: 0 }), { message: /^timeout: / })

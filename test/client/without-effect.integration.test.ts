@@ -13,7 +13,6 @@ const client = new RingMQ({ brokers: broker.address })
 t.teardown(async () => await client.close())
 const [admin, queue, api] = [client.admin(), client.jobs(), apiOf(broker.address)]
 await admin.createTopic({ name: 'plain' })
-await admin.createTopic({ name: 'unique', config: { 'ringmq.dedup': 'id' } })
 await admin.resetOffsets('readers', { topic: 'plain', to: 'earliest' })
 
 /** Returns the process warnings of a call. */
@@ -47,21 +46,6 @@ async function reserved (tube: string, query = ''): Promise<{ id: number, token:
   await okOf(api)(`POST /tubes/${tube}/jobs${query}`, 'work')
   return (await okOf(api)(`POST /tubes/${tube}/reserve`)).items[0]
 }
-
-t.test('an idempotency key in a topic without deduplication', async t => {
-  const producer = client.producer()
-  const send = (topic: string) => async () => {
-    for (const value of 'ab') await producer.send({ topic, value, idempotencyKey: 'order-17' })
-  }
-  t.strictSame(await warningsOf(t, send('plain')), [
-    'idempotencyKey drops no duplicates in topic plain, which lacks ringmq.dedup=id'
-  ])
-  t.strictSame(await warningsOf(t, send('unique')), [])
-  const forwarded = { topic: 'plain', value: 'a', headers: { 'ringmq-id': 'order-17' } }
-  t.strictSame(await warningsOf(t, () => producer.send(forwarded)), [])
-  t.match(await notesOf(t, 'produce plain a --idempotency-key k'), /--idempotency-key drops no duplicates/)
-  t.equal(await notesOf(t, 'produce unique a --idempotency-key k'), '')
-})
 
 t.test('calls of the SDK', async t => {
   const idle = { 'compression.gzip.level': '5' }

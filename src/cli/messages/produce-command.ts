@@ -1,6 +1,8 @@
 /** `produce` sends one text N times, or each line of a file or of stdin as a message, byte for byte. */
 import { systemClock } from '../../base/clock.ts'
 import { formatBytes } from '../../base/text/units.ts'
+import { TopicRouter } from '../../client/cluster/topic-router.ts'
+import { duplicatesProblem, explainMissingTopic } from '../../client/producer/message-ids.ts'
 import { MessageTooLargeError } from '../../client/errors/message-too-large.ts'
 import { TopicWriter } from '../../client/producer/topic-writer.ts'
 import { settingVariable } from '../../config/config.ts'
@@ -40,6 +42,18 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
     throw usageError('--idempotency-key names one message, so it needs a text instead of lines')
   }
   const plain = envelopeOf(flags)
+  if (flags.idempotencyKey !== undefined) {
+    if (flags.delay !== undefined) {
+      throw usageError(
+        'ringmq.dedup drops no delayed message; instead of --idempotency-key, use delay send --delay-name'
+      )
+    }
+    const known = await new TopicRouter(cluster).findFor('Write', topic, false).catch(error =>
+      explainMissingTopic(topic, error)
+    )
+    const problem = duplicatesProblem(known, plain.timestamp)
+    if (problem !== undefined) throw problem
+  }
   const [envelope, parse] = usesSchemas(flags)
     ? await (await import('./message-encoder.ts')).openEncoder(session, flags, plain)
     : [plain, flags.fromJson === true ? jsonLineParser() : undefined]
@@ -59,7 +73,6 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
     compression,
     delay: flags.delay === undefined ? undefined : parseSpan('--delay', flags.delay),
     messageGroup: flags.messageGroup,
-    idempotencyKey: flags.delay === undefined ? undefined : flags.idempotencyKey,
     onFailure: error => failure.abort(error)
   })
   const sender = new Sender(writer, envelope, parse)
@@ -102,10 +115,6 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
   )
   // A delayed message gets its timestamp when it is delivered.
   if (flags.delay === undefined) noteSeconds(sender.oldestMs)
-  if (flags.idempotencyKey !== undefined && flags.delay === undefined) {
-    const { ignoresIds } = await cluster.sizeLimit(topic).catch(() => ({ ignoresIds: false }))
-    if (ignoresIds) printNote(`note: --idempotency-key drops no duplicates, as topic ${topic} lacks ringmq.dedup=id`)
-  }
   if (duplicates > 0) {
     printNote(
       `note: ${duplicates} of them ${duplicates === 1 ? 'was a duplicate' : 'were duplicates'} and left out, ` +

@@ -44,10 +44,10 @@ const decodedField = /^(key|value)(Decoded|Rest|Schema|DecodeError|DecodeWarning
 
 /** @throws CliError */
 export function envelopeOf (
-  { key, header = [], timestamp, idempotencyKey, delay, messageGroup }: ProduceFlags
+  { key, header = [], timestamp, idempotencyKey, messageGroup }: ProduceFlags
 ): Envelope {
   const headers = header.map(parseHeader)
-  if (idempotencyKey !== undefined && delay === undefined) {
+  if (idempotencyKey !== undefined) {
     headers.push(['ringmq-id', idempotencyKey])
     // Duplicates are detected per partition. Without a key or message group, a resend could go to another partition.
     if (messageGroup === undefined) key ??= idempotencyKey

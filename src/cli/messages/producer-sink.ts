@@ -17,7 +17,6 @@ const bytesMax = 4 * 2 ** 20
 export interface SinkOptions extends TopicWriterOptions {
   readonly delay: number | undefined
   readonly messageGroup: string | undefined
-  readonly idempotencyKey: string | undefined
 }
 
 export class ProducerSink {
@@ -42,7 +41,7 @@ export class ProducerSink {
   offer (value: Uint8Array | null, { key, timestamp, headers: list, block }: Envelope): boolean {
     if (this.#failure !== undefined) throw this.#failure
     if (this.#inFlight.length >= messagesMax || this.#bytes >= bytesMax) return false
-    const { topic, partition, delay, idempotencyKey } = this.#options
+    const { topic, partition, delay } = this.#options
     const headers = groupHeaders(list.map(({ key, value }) => [key, value]))
     this.#bytes += (key?.length ?? 0) + (value?.length ?? 0) + block.length
     this.#inFlight.push(
@@ -53,8 +52,7 @@ export class ProducerSink {
         value,
         headers,
         timestamp,
-        delay,
-        ...idempotencyKey !== undefined && { idempotencyKey }
+        delay
       })
     )
     return true

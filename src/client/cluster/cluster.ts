@@ -52,6 +52,8 @@ export interface TopicInfo {
   readonly partitions: readonly PartitionInfo[]
   /** Set if the names of delayed messages are hashed over only this many partitions. */
   readonly keyPartitions?: number | undefined
+  /** For how long the topic drops the duplicates of an idempotency key, or 0. Older brokers do not say. */
+  readonly idTtlMs?: number | undefined
 }
 export interface CreatedTopic {
   readonly id: string
@@ -688,6 +690,7 @@ function topicInfo (topic: Metadata['topics'][number], user: string | undefined)
     name: topic.name ?? '',
     id: dashed(topic.topicId),
     internal: topic.isInternal,
+    ...topic.idTtlMs >= 0 && { idTtlMs: topic.idTtlMs },
     ...topic.keyPartitions > 0 && { keyPartitions: topic.keyPartitions },
     partitions: partitions.sort((a, b) => a.index - b.index)
   }

@@ -26,6 +26,7 @@ import type { DelayedMessages } from './delayed-messages.ts'
 import type { DelayedWriter } from './delayed-writer.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { LazyParts } from '../producer/lazy-parts.ts'
+import { nameFieldsProblem } from './immediate-condition.ts'
 import { parseMessageId } from './message-id.ts'
 import type { OutcomePoller } from './outcome-poller.ts'
 import { delivery, messageToSendProblem, produceFields } from '../producer/message-to-send.ts'
@@ -471,7 +472,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   ): Promise<DelayedMessage> {
     const place = typeof name === 'string' ? parseMessageId(name) : { topic: name?.topic, delayName: name?.delayName }
     if (place === undefined) return Promise.reject(invalidArgument('id', name, allowedId))
-    const problem = ('topic' in place ? delayNameProblem(place) : undefined) ?? optionsProblem(options, optionNames)
+    const problem = ('topic' in place ? delayNameProblem(place) ?? nameFieldsProblem(name as NamedDelay) : undefined) ??
+      optionsProblem(options, optionNames)
     if (problem !== undefined) return Promise.reject(problem)
     const { loaded } = this.#parts
     if (loaded !== undefined && options?.signal === undefined) return loaded.messages.request(action, place, dueMs)

@@ -1,6 +1,6 @@
 /** The options with which a message without a delay cancels or releases a delayed one. */
 import { ConditionAction } from '../../protocol/domain/conditions.ts'
-import { type Bytes, type RawMessage, topicProblem } from '../arguments.ts'
+import { type Bytes, optionsProblem, type RawMessage, topicProblem } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { type DelayConditions, keyProblem } from './delay-conditions.ts'
 import type { NamedDelay } from './delayed-message.ts'
@@ -31,13 +31,17 @@ export interface ImmediateCondition {
 
 type Message = RawMessage & CancelOption & DelayConditions & { readonly delay?: unknown }
 
+/** Checks the fields of a delayed message's name. The message that was sent may stand for its name. */
+export const nameFieldsProblem = (name: NamedDelay): RingMQError | undefined =>
+  'value' in name ? undefined : optionsProblem(name, ['topic', 'delayName'])
+
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function checkedCancellation ({ cancelDelayed: named, key, delay }: Message): ImmediateCondition {
   if (typeof named !== 'object' || named === null) {
     throw invalidArgument('cancelDelayed', named, "a topic and a name: { topic: 'orders', delayName: 'expiry-17' }")
   }
   const { topic, delayName: target } = named
-  const problem = topicProblem(topic) ?? keyProblem('cancelDelayed.delayName', target)
+  const problem = topicProblem(topic) ?? keyProblem('cancelDelayed.delayName', target) ?? nameFieldsProblem(named)
   if (problem !== undefined) throw problem
   if (delay !== undefined) {
     throw new RingMQError('INVALID_ARGUMENT', 'cancelDelayed acts at once, so it needs a message without a delay')

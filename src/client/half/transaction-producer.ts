@@ -25,6 +25,7 @@ import {
 import type { DelayedMessage } from '../delayed/delayed-message.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { parseMessageId } from '../delayed/message-id.ts'
+import { withoutInheritedId } from '../producer/message-ids.ts'
 import { messageToSendProblem, produceFields } from '../producer/message-to-send.ts'
 import type { CheckOptions } from './transaction-checks.ts'
 import type { TransactionParts } from './transaction-parts.ts'
@@ -155,7 +156,7 @@ export class TransactionProducer {
     message: ProduceMessage,
     options: SendOptions = {}
   ): Promise<TransactionResult> {
-    message = withPlainHeaders(message)
+    message = withoutInheritedId(withPlainHeaders(message))
     const { group, topics, listener } = this.#options
     const { transactionId = uuidHex(cryptoRandom), checkAfter, signal } = options
     const problem = messageToSendProblem(message, 'key', produceFields) ?? optionsProblem(options, sendOptionNames)

@@ -36,6 +36,7 @@ export const condition = Symbol('condition')
 
 /** A serialized message for `send`. */
 export type RawSend = MessageToSend & {
+  readonly idempotencyKey?: string | undefined
   readonly [delivery]?: Delay
   readonly [condition]?: ImmediateCondition
   readonly [groupTurn]?: Turn
@@ -141,7 +142,14 @@ export function messageToSendProblem (
     : invalidArgument('timestamp', timestamp, allowedMoment)
 }
 
-function fieldProblem (name: string, fields: readonly string[]): RingMQError {
+export function fieldProblem (name: string, fields: readonly string[]): RingMQError {
+  if (name === 'idempotencyKey') {
+    return new RingMQError(
+      'INVALID_ARGUMENT',
+      'an idempotencyKey would prevent no duplicate here: ringmq.dedup=id acts only for producer.send, without a ' +
+        'delay and outside a transaction. To refuse a second delayed message while the first waits, use delayName'
+    )
+  }
   const isCondition = conditionNames.some(known => known === name) || name === 'cancelDelayed'
   const hint = isCondition
     ? `; ${conditionHint(name, fields)}`

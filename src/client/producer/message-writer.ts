@@ -19,13 +19,13 @@ import {
   SendBatchError,
   type SentMessage
 } from './message-to-send.ts'
+import { duplicatesProblem, explainMissingTopic } from './message-ids.ts'
 import type { BatchResponse } from './open-batch.ts'
 import { groupTurn } from '../ordered/group-turns.ts'
 import { PartitionChoice } from './partitioner.ts'
 import type { BatchSettings } from './producer-options.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { traceSend, tracesSends } from '../tracing/tracing.ts'
-import { isNewWarning, warnOnce } from '../warnings.ts'
 import { copyMessage } from './copy-message.ts'
 
 type MessageAccumulator = Accumulator<BatchBuilder, BatchResponse>
@@ -233,11 +233,18 @@ export class MessageWriter {
     const known = this.#topicsOf(messages)
     if (known !== undefined) return known
     const names = new Set(messages.map(({ topic }) => topic))
-    const topics = new Map(
-      await Promise.all(
-        Array.from(names, async name => [name, await this.#router.findFor('Write', name, true)] as const)
-      )
+    const keyed = new Set(
+      messages.filter(({ idempotencyKey }) => idempotencyKey !== undefined).map(({ topic }) => topic)
     )
+    const find = async (name: string): Promise<KnownTopic> =>
+      keyed.has(name)
+        ? await this.#router.findFor('Write', name, false).catch(error => explainMissingTopic(name, error))
+        : await this.#router.findFor('Write', name, true)
+    const topics = new Map(await Promise.all(Array.from(names, async name => [name, await find(name)] as const)))
+    for (const message of messages) {
+      const problem = this.#duplicatesProblem(message, topics.get(message.topic)!)
+      if (problem !== undefined) throw problem
+    }
     await Promise.all(messages.filter(one => this.#checks.isNeeded(one)).map(one => this.#checks.check(one)))
     const beyond = messages.find(message => this.#isBeyond(message, topics.get(message.topic)!))
     if (beyond !== undefined) throw noSuchPartition(beyond, topics.get(beyond.topic)!.partitions.length)
@@ -245,7 +252,13 @@ export class MessageWriter {
   }
 
   #needsLookup (message: RawSend, topic: KnownTopic): boolean {
-    return this.#isBeyond(message, topic) || (message[condition] !== undefined && this.#checks.isNeeded(message))
+    return this.#isBeyond(message, topic) || this.#duplicatesProblem(message, topic) !== undefined ||
+      (message[condition] !== undefined && this.#checks.isNeeded(message))
+  }
+
+  #duplicatesProblem (message: RawSend, topic: KnownTopic): Error | undefined {
+    if (message.idempotencyKey === undefined) return undefined
+    return duplicatesProblem(topic, namedTimestamp(message, this.#options.settings.partitioner))
   }
 
   /** Whether the message names a partition that the topic does not have. */
@@ -280,7 +293,6 @@ export class MessageWriter {
     const chosen = partition ?? this.#choice.choose(topic, key)
     const timestampMs = namedTimestamp(message, partitioner) ?? nowMs
     const block = headers === undefined ? undefined : this.#headers.fill(message)
-    if (headers !== undefined && topic.ignoresIds === true) warnOfIgnoredId(message)
     const accumulator = this.#options.accumulatorOf(topic, chosen)
     let queued = accumulator.filling
     if (
@@ -295,12 +307,6 @@ export class MessageWriter {
     if (message[groupTurn] !== undefined) (queued.batch.turns ??= []).push(message[groupTurn])
     return { queued, sent: { topic: topic.name, partition: chosen, offset: queued.batch.count - 1 } }
   }
-}
-
-/** A forwarded message may have the header too, but its sender has not asked for deduplication. */
-function warnOfIgnoredId ({ topic, headers, idempotencyKey }: RawSend & { readonly idempotencyKey?: string }): void {
-  if (idempotencyKey === undefined || headers!['ringmq-id'] === undefined || !isNewWarning('ringmq.dedup')) return
-  warnOnce(`idempotencyKey drops no duplicates in topic ${topic}, which lacks ringmq.dedup=id`, 'ringmq.dedup')
 }
 
 /** The estimated bytes of memory per message of a waiting `sendBatch` call, excluding its key and value. */

@@ -3,19 +3,21 @@ import { isDate } from '../../base/host/realms.ts'
 import { type Bytes, type Duration, durationMs, type ProduceMessage, requireMoment } from '../arguments.ts'
 import { checkedDelay, conditionNames, type DelayConditions, optionalKeyProblem } from '../delayed/delay-conditions.ts'
 import { type CancelOption, checkedCancellation, conditionOf } from '../delayed/immediate-condition.ts'
-import { RingMQError } from '../errors/error.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { copyMessage } from './copy-message.ts'
 import {
   condition,
   delivery,
+  fieldProblem,
   messageToSendProblem,
+  namedPartition,
   type RawSend,
   sendFields,
   transactionFields
 } from './message-to-send.ts'
+import { idHeader } from './message-ids.ts'
 import type { AnyPartitioner } from './producer-options.ts'
 import type { TransactionalMessage } from '../transactions/transaction.ts'
-import { warnOnce } from '../warnings.ts'
 
 /**
  * A message for `producer.send`. To forward a consumed message, pass it with another topic. The fields `delayName`,
@@ -27,14 +29,14 @@ export interface OutgoingMessage<Key = Bytes, Value = Bytes>
   /** Delays delivery by a duration, counted from the message's arrival at the broker, or until a date. */
   readonly delay?: Duration | Date | undefined
   /**
-   * A name of 1 to 255 bytes by which the broker recognises a duplicate message. It is the default for
-   * `key`, and the duplicate is dropped only if the topic has `ringmq.dedup=id`.
+   * A name of 1 to 255 bytes by which the broker drops a duplicate message. It is the default for `key`. The send is
+   * refused if the topic lacks `ringmq.dedup`, with a `delay`, and in a transaction.
    */
   readonly idempotencyKey?: string | undefined
 }
 
 const immediateFields = [...sendFields, 'idempotencyKey']
-const delayedFields = [...immediateFields, ...conditionNames]
+const delayedFields = [...sendFields, ...conditionNames]
 
 /**
  * Validates a message and converts it for the writers. It is copied only if it has a delay, a condition or an
@@ -73,25 +75,28 @@ function withoutDelay (given: OutgoingMessage, partitioner: AnyPartitioner, fiel
   const problem = messageToSendProblem(message, partitioner, fields) ?? optionalKeyProblem('idempotencyKey', id)
   if (problem !== undefined) throw problem
   if (id === undefined) return message
-  if (partitioner === 'round-robin' || partitioner === 'random') {
-    warnOnce('the partitioner spreads messages with the same idempotencyKey, so their duplicates are not dropped')
+  if (
+    (partitioner === 'round-robin' || partitioner === 'random') && namedPartition(message, partitioner) === undefined
+  ) {
+    throw invalidArgument('partitioner', partitioner, "'key', so that an idempotencyKey always reaches one partition")
+  }
+  for (const name in message.headers) {
+    // The broker drops no duplicates from a batch with a delay header.
+    if (/^ringmq-(delay-(ms|level|hold-ms|cancel|release)|deliver-at)$/i.test(name)) {
+      throw fieldProblem('idempotencyKey', [])
+    }
   }
   // Deduplication is per partition. `key` defaults to the idempotency key, so that duplicates share a partition.
-  return { ...fieldsOf(message), key: message.key ?? id, headers: { ...message.headers, 'ringmq-id': id } }
+  return { ...fieldsOf(message), key: message.key ?? id, headers: { ...message.headers, [idHeader]: id } }
 }
 
 function withDelivery (given: OutgoingMessage, partitioner: AnyPartitioner): RawSend {
-  const { delay, idempotencyKey: id } = given
+  const { delay } = given
   if (given.cancelDelayed !== undefined) checkedCancellation(given)
   const isAtDate = typeof delay === 'object' && isDate(delay)
   const message = { ...fieldsOf(given), delay: isAtDate ? 0 : delay }
-  const problem = messageToSendProblem(message, partitioner, delayedFields) ?? optionalKeyProblem('idempotencyKey', id)
+  const problem = messageToSendProblem(message, partitioner, delayedFields)
   if (problem !== undefined) throw problem
-  if (id !== undefined) {
-    message.headers = { ...message.headers, 'ringmq-id': id }
-    // Otherwise a name selects the partition, which is the same for every duplicate too.
-    if ((given.delayName ?? given.cancel ?? given.release) === undefined) message.key ??= id
-  }
   const when = isAtDate
     ? { header: 'ringmq-deliver-at', value: requireMoment('delay', delay) } as const
     : { header: 'ringmq-delay-ms', value: durationMs(delay!)! } as const

@@ -2,6 +2,7 @@
 import { isPromise } from '../../base/host/realms.ts'
 import { type Bytes, requireKnownOptions, withPlainHeaders } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
+import { withoutInheritedId } from './message-ids.ts'
 
 /**
  * Functions that turn keys and values into text or bytes. They are not called for null, which stays a tombstone.
@@ -46,7 +47,7 @@ export function checkSerializers (serializers: AnySerializers): AnySerializers {
  */
 export function serialized<Message> (given: object, serializers: AnySerializers | undefined): Message {
   const message = withPlainHeaders(given)
-  if (serializers === undefined) return message as Message
+  if (serializers === undefined) return withoutInheritedId(message as Message)
   const result: { key?: unknown, value?: unknown } = { ...message }
   for (const name of names) {
     const serialize = serializers[name]
@@ -58,7 +59,7 @@ export function serialized<Message> (given: object, serializers: AnySerializers 
     }
   }
   if (serializers.partitionBy !== undefined) placeBy(serializers.partitionBy, message, result)
-  return result as Message
+  return withoutInheritedId(result as Message)
 }
 
 function placeBy (partitionBy: (message: never) => string, given: object, result: Record<PropertyKey, unknown>): void {

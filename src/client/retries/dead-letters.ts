@@ -223,9 +223,11 @@ export class DeadLetters<Key = Buffer, Value = Buffer> {
 }
 
 function explicitChoice (choice: DeadLetterChoice): Choice {
-  if (
-    typeof choice === 'object' && choice !== null && 'all' in choice && choice.all && Object.keys(choice).length === 1
-  ) return () => true
+  if (typeof choice === 'object' && choice !== null && 'all' in choice && choice.all) {
+    const other = Object.keys(choice).find(name => name !== 'all')
+    if (other === undefined) return () => true
+    throw new RingMQError('INVALID_ARGUMENT', `there is no option ${other} beside all, which selects every letter`)
+  }
   const isChosen = choiceOf(choice as DeadLetterFilter)
   if (Object.values(choice).every(value => value === undefined)) {
     throw invalidArgument('choice', choice, 'a selection of letters: { ids }, { key }, { error } or { all: true }')

@@ -8,10 +8,11 @@
  * A client that sets RingMQ's own field `comparesBrokers` gets `isInDoubt` from a broker that is unfit, fenced or
  * behind in the metadata, and should then ask another. Such a broker closes the connections of other clients instead.
  * That client also gets a topic's `ringmq.delay.key.partitions` as `keyPartitions`, if it is below the partition count.
+ * `idTtlMs` tells it for how long the topic drops messages with a known `ringmq-id`, or 0, without DescribeConfigs.
  * Its `responderId` is the id of the broker that responds, which shows whether an address leads to the right one.
  */
 import { defineApi } from '../api.ts'
-import { array, bool, int16, int32, string, uuid, zeroUuid } from '../schema.ts'
+import { array, bool, int16, int32, int64, string, uuid, zeroUuid } from '../schema.ts'
 
 export const metadata = defineApi({
   key: 3,
@@ -53,7 +54,8 @@ export const metadata = defineApi({
         offlineReplicas: array(int32()).since(5).or([])
       }),
       topicAuthorizedOperations: int32().since(8).or(-0x80000000),
-      keyPartitions: int32().since(9).or(0).tagged(10000)
+      keyPartitions: int32().since(9).or(0).tagged(10000),
+      idTtlMs: int64().since(9).or(-1).tagged(10001)
     }),
     clusterAuthorizedOperations: int32().since(8).until(10).or(-0x80000000),
     errorCode: int16().since(13).or(0),

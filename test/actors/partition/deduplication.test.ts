@@ -46,6 +46,14 @@ const valuesOf = (batch: Uint8Array): Array<[offset: number, value: string]> =>
     ({ offsetDelta, value }) => [offsetDelta, String(Buffer.from(value ?? []))]
   )
 
+t.test('by content, an id counts only once all brokers agree on that', async t => {
+  const dedup = new Deduplication(byContent)
+  t.match(dedup.take(batchOf([withId('a', 'paid'), withId('b', 'paid')]), 0, nowMs), { count: 1 })
+  dedup.configure({ ...byContent, prefersId: true })
+  t.equal(dedup.take(batchOf([withId('c', 'paid'), withId('d', 'paid')]), 2, nowMs), undefined)
+  t.match(dedup.take(batchOf([withId('c', 'other'), { value: 'paid' }]), 4, nowMs), { count: 2 })
+})
+
 t.test('what is there is left out, and the rest keeps its offsets but for the last', async t => {
   const dedup = new Deduplication(byId)
   t.equal(dedup.take(batchOf(['a', 'b', 'c'].map(id => withId(id))), 10, nowMs), undefined)

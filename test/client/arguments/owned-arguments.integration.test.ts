@@ -67,7 +67,11 @@ async function testClient (t: Test, cases: Cases<ClientScene>, connect: () => Sd
   for (const [title, run] of Object.entries(cases)) {
     await using subject = connect()
     await compare(t, title, ['cold', 'new topic', 'warm'], async ({ topic, call }, state) => {
-      await other.admin().createTopic({ name: topic, partitions: 1, config: { 'ringmq.delay': 'true' } })
+      await other.admin().createTopic({
+        name: topic,
+        partitions: 1,
+        config: { 'ringmq.delay': 'true', 'ringmq.dedup': 'id' }
+      })
       // Any call that looks the topic up fills the cache that sends use.
       if (state === 'warm') await subject.delayedProducer().queryNamed({ topic, delayName: 'none' })
       return await run({ topic, call, subject, other })

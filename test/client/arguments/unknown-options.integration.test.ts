@@ -175,7 +175,7 @@ const table: Record<string, [Subject, Record<string, unknown[]>]> = {
     forEach: [work, {}]
   }],
   RetryingConsumer: [on(() => client.retryingConsumer(ofGroup)), { ...ofMember, forEach: [work, {}] }],
-  ShareConsumer: [on(() => client.shareConsumer(ofGroup)), { run: [work, {}], close: [{}] }],
+  ShareConsumer: [on(() => client.shareConsumer(ofGroup)), { forEach: [work, {}], close: [{}] }],
   Reader: [on(() => client.reader({ topic })), {
     fetch: [{ partition: 0, offset: 0 }],
     seek: [{ offset: 0 }, 0],
@@ -256,7 +256,7 @@ const table: Record<string, [Subject, Record<string, unknown[]>]> = {
     putBatch: [[{ value: 1 }]],
     putFlow: [1, { children: [newJob] }],
     addFlow: [1, { children: [newJob] }],
-    child: [1, {}],
+    child: [1, data({})], // the call that puts the child checks its fields
     setSchedule: ['a', 1, timing, {}],
     cancel: [{ idempotencyKey: 'a' }],
     empty: [{}],

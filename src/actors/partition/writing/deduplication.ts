@@ -56,6 +56,8 @@ const noView = new DataView(new ArrayBuffer(0))
 export interface DedupConfig {
   /** Identifies a message by its header `ringmq-id`, by its key and value, or by {@link letterFenceHeader}. */
   readonly by: 'id' | 'content' | 'fence'
+  /** Whether a message with an id is identified by that even with `content`. It waits until all brokers would agree. */
+  readonly prefersId?: boolean
   readonly ttlMs: number
   /** The maximum number of messages to remember. */
   readonly messagesMax: number
@@ -249,8 +251,10 @@ export class Deduplication {
   #hashRecord (payload: Uint8Array): boolean {
     const { keyAt, headersAt } = this.#parts
     this.#sinceOffset = 0
-    if (this.#config.by === 'content') hash128(this.#view, keyAt, headersAt, this.#hash)
-    return this.#config.by === 'content' || this.#hashId(payload, headersAt)
+    const { by, prefersId } = this.#config
+    if (by !== 'content') return this.#hashId(payload, headersAt)
+    if (prefersId !== true || !this.#hashId(payload, headersAt)) hash128(this.#view, keyAt, headersAt, this.#hash)
+    return true
   }
 
   #hashId (payload: Uint8Array, headersAt: number): boolean {

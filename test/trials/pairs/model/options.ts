@@ -3,14 +3,15 @@ import type { Group, Message } from '../program.ts'
 
 const conditions = ['replace', 'hold', 'cancel', 'release'] as const
 
-/** The fields of a message that have no effect. The SDK must warn of each. */
-export function ignoredFields (message: Message): Array<keyof Message> {
-  const names: ReadonlyArray<keyof Message> = message.via !== undefined
-    ? [...conditions, 'idempotencyKey']
-    : message.delay === undefined
+/** The fields that a message cannot have. Its refusal must name one of them. */
+export function refusedFields (message: Message): string[] {
+  const { via, delay } = message
+  const names: ReadonlyArray<keyof Message> = via !== undefined
+    ? [...conditions, 'idempotencyKey', ...via === 'ordered' ? ['partition' as const] : []]
+    : delay === undefined
     ? conditions.filter(name => !actsWithoutDelay(message, name))
     : []
-  return names.filter(name => name in message)
+  return [...names.filter(name => name in message), conflictingField(message) ?? []].flat()
 }
 
 function actsWithoutDelay ({ cancel, release }: Message, name: keyof Message): boolean {
@@ -18,13 +19,8 @@ function actsWithoutDelay ({ cancel, release }: Message, name: keyof Message): b
   return name === signal
 }
 
-export function effective (message: Message): Message {
-  const ignored: string[] = ignoredFields(message)
-  return Object.fromEntries(Object.entries(message).filter(([name]) => !ignored.includes(name))) as Message
-}
-
 /** Returns the option that the refusal of a message must name, or undefined if its options fit together. */
-export function refusedField (
+function conflictingField (
   { key, partition, delay, delayName, replace, hold, cancel, release }: Message
 ): string | undefined {
   if (delay === undefined) return undefined

@@ -5,7 +5,7 @@
 import { keyPartition } from '../../../../src/base/encoding/murmur2.ts'
 import type { Cancel, Finding, Send, Topic } from '../history.ts'
 import type { Message } from '../program.ts'
-import { effective, ignoredFields, names, refusedField } from './options.ts'
+import { names, refusedFields } from './options.ts'
 
 /** The model does not know the order of a delivery and another event that are closer than this. */
 const raceMs = 100
@@ -44,15 +44,15 @@ export class TopicModel {
   }
 
   #send (send: Send): void {
-    const message = effective(send.message)
+    const { message } = send
     const { delay, hold, delayName, replace, cancel, release } = message
-    const refused = refusedField(message)
-    if (refused !== undefined) return this.#expectError(send, 'INVALID_ARGUMENT', refused)
+    const refused = refusedFields(message)
+    if (refused.length > 0) return this.#expectError(send, 'INVALID_ARGUMENT', `(${refused.join('|')})`)
+    if (message.idempotencyKey !== undefined && this.#topic.settings.dedup === undefined) {
+      return this.#expectError(send, 'INVALID_CONFIG', 'ringmq.dedup')
+    }
     if (send.transaction !== undefined && delay !== undefined && this.#topic.settings.hasDelayHeaders !== true) {
       return this.#expectError(send, 'INVALID_CONFIG', 'ringmq.delay')
-    }
-    for (const name of ignoredFields(send.message)) {
-      if (!names(send.warnings, name)) this.#find('IgnoredIsNamed', send, `has ${name} without effect or warning`)
     }
     const waitMs = hold ?? delay ?? 0
     const awaited = waitMs > 0 ? send.transaction : undefined
@@ -144,7 +144,7 @@ export class TopicModel {
   /** Returns what makes two messages duplicates of each other in this topic. */
   #identityOf ({ message }: Accepted): string | undefined {
     const { dedup } = this.#topic.settings
-    if (dedup === 'id') return message.delay === undefined ? message.idempotencyKey : undefined
+    if (message.idempotencyKey !== undefined) return message.idempotencyKey
     return dedup === 'content' && message.value !== undefined ? `${keyOf(message)}=${message.value}` : undefined
   }
 
@@ -232,7 +232,7 @@ export class TopicModel {
   }
 
   #expectError (send: Send, code: string, name: string): void {
-    if (send.error?.code === code && send.error.message.includes(name)) return
+    if (send.error?.code === code && new RegExp(name).test(send.error.message)) return
     this.#find(
       'RefusalIsNamed',
       send,

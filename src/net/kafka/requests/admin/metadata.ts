@@ -3,6 +3,7 @@ import { noNode, type PartitionImage, type TopicImage } from '../../../../actors
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { internalTopic, isInternal } from '../../../../protocol/domain/internal-topics.ts'
 import { pinnedPartitions } from '../../../../protocol/domain/key-partitions.ts'
+import { withInherited } from '../../../../config/cluster-defaults.ts'
 import { topicNameProblem } from '../../../../config/topic-config.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { describeTopicPartitions } from '../../../../protocol/apis/describe-topic-partitions.ts'
@@ -174,7 +175,15 @@ function describeTopic (
     describePartition(exchange, partition, index, context, internal ? undefined : threads)
   )
   const keyPartitions = exchange.session.comparesBrokers ? pinnedPartitions(topic) : 0
-  return { errorCode: ErrorCode.NONE, name, topicId: id, isInternal: internal, partitions, keyPartitions }
+  const idTtlMs = exchange.session.comparesBrokers ? idTtlMsOf(topic, context) : -1
+  return { errorCode: ErrorCode.NONE, name, topicId: id, isInternal: internal, partitions, keyPartitions, idTtlMs }
+}
+
+function idTtlMsOf ({ config }: TopicImage, { options, metadata: { cluster } }: RequestContext): number {
+  const by = config['ringmq.dedup']
+  if (by !== 'id') return 0
+  const name = 'ringmq.dedup.ttl.ms'
+  return Number(withInherited(config, cluster)[name] ?? options.brokerSettings.get(name)?.value ?? -1)
 }
 
 function describePartition (

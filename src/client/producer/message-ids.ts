@@ -1,0 +1,47 @@
+/** The header by which a topic drops duplicates. An `idempotencyKey` sets it, and is refused where it would not act. */
+import { systemClock } from '../../base/clock.ts'
+import { type Bytes, isBytes, type RawMessage } from '../arguments.ts'
+import type { KnownTopic } from '../cluster/topic-router.ts'
+import { RingMQError } from '../errors/error.ts'
+
+export const idHeader = 'ringmq-id'
+
+/** The content with which each id was consumed. The keys are the headers' buffers, which copies of a message share. */
+export const contentOfId = new WeakMap<Uint8Array, { readonly key: Buffer | null, readonly value: Buffer | null }>()
+
+/**
+ * Removes the id that a message has inherited from a consumed one with another value or key. Otherwise all messages that
+ * are made from that one would count as duplicates of the first.
+ */
+export function withoutInheritedId<Message> (given: Message): Message {
+  const message = given as RawMessage
+  const id = message?.headers?.[idHeader]
+  const content = typeof id === 'object' ? contentOfId.get(id as Uint8Array) : undefined
+  if (content === undefined) return given
+  if (isSame(message.value, content.value) && (message.key == null || isSame(message.key, content.key))) return given
+  const { [idHeader]: _id, ...headers } = message.headers!
+  return { ...given, headers }
+}
+
+const isSame = (given: Bytes | null, read: Buffer | null): boolean =>
+  given === read || (isBytes(given) && read?.equals(typeof given === 'string' ? Buffer.from(given) : given) === true)
+
+/** Returns an error if the topic would store the duplicates of a message with an idempotency key. */
+export function duplicatesProblem (topic: KnownTopic, timestampMs: number | undefined): RingMQError | undefined {
+  // Only a broker of version 0.7.0 leaves out `idTtlMs`.
+  const { name, ignoresIds, idTtlMs = ignoresIds === true ? 0 : Infinity } = topic
+  if (idTtlMs === 0) {
+    return refusal(`topic ${name} lacks ringmq.dedup=id; run ringmq topic alter ${name} --set ringmq.dedup=id`)
+  }
+  if (timestampMs === undefined || systemClock.wallMs() - timestampMs <= idTtlMs) return undefined
+  return refusal(`the timestamp is older than ringmq.dedup.ttl.ms of topic ${name}; raise that, or omit the timestamp`)
+}
+
+/** Rethrows the error of a lookup that did not create the topic, because the topic would have lacked the setting. */
+export function explainMissingTopic (topic: string, error: unknown): never {
+  if (!(error instanceof RingMQError) || error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error
+  throw refusal(`there is no topic ${topic}; run ringmq topic create ${topic} --set ringmq.dedup=id`)
+}
+
+const refusal = (reason: string): RingMQError =>
+  new RingMQError('INVALID_CONFIG', `an idempotency key would prevent no duplicate, because ${reason}`)
