@@ -19,6 +19,7 @@ const messagesEach = 3
 const workMs = 2
 const waitMsMax = 120_000
 
+process.removeAllListeners('warning') // a retrying consumer reports each timeout
 const count = Number(parseArgs({ options: { count: { type: 'string', default: '200' } } }).values.count)
 await using broker = await startBroker({ dataDir: 'memory', port: 0, loggingLevel: 'fatal' })
 const connect = (): RingMQ => new RingMQ({ brokers: broker.address })
