@@ -123,7 +123,8 @@ export class ShareConsumer<Key = Buffer, Value = Buffer> {
    *
    * @throws RingMQError  UNSUPPORTED_VERSION if the brokers are not RingMQ, or INVALID_CONFIG if the group
    *   has members that use another `orderBy` or `isolation`
-   * @example await client.shareConsumer({ group: 'mails', topics: ['orders'] }).forEach(({ value }) => send(value))
+   * @example
+   * await client.shareConsumer({ group: 'mails', topics: ['orders'] }).forEach(({ value }) => sendMail(value))
    */
   async forEach (
     work: ShareHandler<Key, Value>,

@@ -212,7 +212,7 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
 
   /**
    * Stops reserving jobs, and resolves when the running handlers are done. Without a `timeout`, it waits as long as
-   * they take. When the timeout expires, their signals are aborted and their jobs are released without using up an
+   * they take. When the timeout expires, their `cutoff` is aborted and their jobs are released without using up an
    * attempt. Inside a handler of this task, the call only begins to close it.
    */
   async close (options: StopOptions = {}): Promise<void> {
