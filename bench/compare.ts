@@ -73,8 +73,8 @@ const others: readonly Contestant[] = [
   { name: 'tls', root: projectRoot, hasTlsLinks: true },
   { name: 'kafka' },
   { name: 'unchecked', root: projectRoot, flags: ['--log-check-records', 'false'] },
-  // The topic's messages can be delayed, and are not.
-  { name: 'delay', root: projectRoot, topicSettings: { 'ringmq.delay': 'true' } }
+  // The topic's batches are not searched for delay headers.
+  { name: 'unsearched', root: projectRoot, topicSettings: { 'ringmq.delay': 'false' } }
 ]
 /** Even idle clusters take CPU, and more than these would disturb the one that is measured. */
 const clustersMax = 3
@@ -96,7 +96,7 @@ function contestantsOf (group: Group, benchCase: BenchCase): Contestant[] {
   const [ownCounts, ownServers] = [words.filter(isCount), words.filter(word => !isCount(word))]
   const named = options.servers.length > 0 ? options.servers : ['this', isBulk ? 'kafka' : 'control']
   const possible = ['this', 'control', 'spread']
-  if (!isBulk) possible.push('unchecked', 'delay')
+  if (!isBulk) possible.push('unchecked', 'unsearched')
   else if (roundTripMs === undefined && benchCase.beforeIdling === undefined) possible.push('kafka')
   if (kind === 'cluster') possible.push('tls')
   const all = [...commits, ...others.filter(({ name }) => possible.includes(name))]

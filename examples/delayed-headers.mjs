@@ -1,5 +1,5 @@
-// Any Kafka client can delay messages with headers, in topics with ringmq.delay=true. This one is kafkajs (`npm install
-// kafkajs`). Needs a broker on 127.0.0.1:9092: `node delayed-headers.mjs`
+// Any Kafka client can delay messages with headers. This one is kafkajs (`npm install kafkajs`).
+// Needs a broker on 127.0.0.1:9092: `node delayed-headers.mjs`
 import { Kafka, logLevel } from 'kafkajs'
 
 const kafka = new Kafka({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'], logLevel: logLevel.ERROR })
@@ -7,7 +7,7 @@ const topic = 'alarms'
 
 const admin = kafka.admin()
 await admin.connect()
-await admin.createTopics({ topics: [{ topic, configEntries: [{ name: 'ringmq.delay', value: 'true' }] }] })
+await admin.createTopics({ topics: [{ topic }] })
 await admin.disconnect()
 
 const producer = kafka.producer()

@@ -35,6 +35,8 @@ export function everydayGroup (smoke: boolean, share = 1): Group {
     // The paced cases come first, because a broker whose load has swung keeps its partitions on several threads.
     ...codecs.map(codec => sendsCase(`keyed-${codec}`, packed(codec, keyed))),
     ...['lz4', 'zstd'].map(codec => sendsCase(`changelog-${codec}`, packed(codec, changelog))),
+    ...codecs.map(codec => sendsCase(`flood-${codec}`, { ...packed(codec, changelog), topicSettings: {} })),
+    sendsCase('flood-small', changelog),
     sendsCase('write', write),
     securedCase('tls-write', write, { ...requests, messages: size(100_000) }, restMs),
     backlogCase('read-wide', wide),

@@ -186,7 +186,7 @@ export const settings = {
     'log.check_records',
     true,
     boolean,
-    'Reject batches with malformed records; only a sample of the compressed batches is checked'
+    'Reject batches with malformed records. Where delay headers act, all compressed batches are checked regardless'
   ),
   logRetentionMs: setting(
     'log.retention_ms',

@@ -95,8 +95,6 @@ t.test("new topics of clients begin with the broker's codec", async t => {
   t.same(await codecs('chosen'), [Codec.none, Codec.none])
   await client.call(metadata, 12, { topics: [{ name: 'found' }], allowAutoTopicCreation: true })
   t.equal(await typeOf(client, 'found'), 'zstd', 'also one that is made when somebody asks for it')
-  await createTopic(client, 'delayed', 1, { 'ringmq.delay': 'true' })
-  t.same(await codecs('delayed'), [Codec.none, Codec.none], 'delayed messages stay as they are')
 })
 
 t.test('other clients write and read such topics', async t => {

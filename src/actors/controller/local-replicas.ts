@@ -43,6 +43,7 @@ import type { Held } from './metadata/snapshot.ts'
 import { targetOf, type Assignment, type MetadataState, type TopicState } from './metadata/state.ts'
 import type { Placer } from './options.ts'
 import type { PartitionConfigured } from '../partition/messages.ts'
+import { withLevel } from '../../config/delay-default.ts'
 import { withOthersRetention } from '../../config/agreed-retention.ts'
 import { type WithDefaults, withInherited } from '../../config/cluster-defaults.ts'
 
@@ -389,7 +390,10 @@ export class LocalReplicas {
 
   #configOf ({ config }: TopicState): TopicState['config'] {
     const { state, defaults = state, self } = this.#options
-    return withOthersRetention(withInherited(config, defaults), othersRetention(state, self))
+    return withLevel(
+      withOthersRetention(withInherited(config, defaults), othersRetention(state, self)),
+      state.featureLevel
+    )
   }
 
   #tellConfig (topic: TopicState, actor: ActorId, out: Outbox): void {

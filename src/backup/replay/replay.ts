@@ -33,6 +33,7 @@ const noRetention = { 'retention.ms': '-1', 'retention.bytes': '-1' }
 /** Until the replay ends, the topic accepts every message as it is: it neither delays, drops nor stamps any. */
 const acceptingAll = {
   'cleanup.policy': 'delete',
+  'ringmq.delay': 'false',
   'max.message.bytes': `${2 ** 31 - 1}`,
   'message.timestamp.type': 'CreateTime',
   'message.timestamp.after.max.ms': `${2n ** 63n - 1n}`,

@@ -1,5 +1,6 @@
 /** Turns the flags of `produce` and each line of its input into a message. */
 import { HeaderBlock } from '../../client/producer/header-block.ts'
+import { isDelayHeader } from '../../protocol/domain/delay-headers.ts'
 import type { RecordHeader } from '../../protocol/record/records.ts'
 import type { ClientFlags } from '../client-session.ts'
 import { usageError } from '../failure.ts'
@@ -115,10 +116,12 @@ function parseJsonLine (
     if (!Array.isArray(headers) || headers.some(header => typeof header?.name !== 'string')) {
       throw new Error('headers must be a list such as [{"name": "source", "value": "web"}]')
     }
+    // A line with an offset is a copy of a stored message, whose delay headers must not act now.
+    const kept = headers.filter(({ name }) => json.offset === undefined || !isDelayHeader(name))
     return [bytesIn(json, 'value'), {
       key: flags.key ?? bytesIn(json, 'key'),
       timestamp: flags.timestamp ?? (timestamp < 0 ? undefined : timestamp),
-      ...encoded([...headers.map(header => ({ key: header.name, value: bytesIn(header, 'value') })), ...flags.headers])
+      ...encoded([...kept.map(header => ({ key: header.name, value: bytesIn(header, 'value') })), ...flags.headers])
     }]
   } catch (error) {
     throw usageError(`line ${number} is not a message in JSON: ${(error as Error).message}`)

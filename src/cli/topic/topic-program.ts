@@ -65,7 +65,7 @@ export function addTopicCommands (program: Command): void {
     'alter [topic]',
     'change settings of a topic',
     [
-      'alter demo --set retention.ms=1d --set ringmq.delay=true',
+      'alter demo --set retention.ms=1d --set ringmq.delay=false',
       'alter demo --set retention.ms='
     ],
     'alterTopic',

@@ -5,6 +5,7 @@
 import { isDate, isUint8Array } from '../../base/host/realms.ts'
 import type { HeaderValue, RawMessage } from '../arguments.ts'
 import type { WithHeaders } from './header-block.ts'
+import { storedDelays } from './stored-delays.ts'
 
 type Message = RawMessage & WithHeaders
 
@@ -44,5 +45,5 @@ function copyHeaders<Headers extends Readonly<Record<string, HeaderValue>>> (hea
 
 function copyValue<Value extends HeaderValue> (value: Value): Value {
   if (Array.isArray(value)) return value.map(copyValue) as HeaderValue as Value
-  return isUint8Array(value) ? Buffer.from(value) as HeaderValue as Value : value
+  return isUint8Array(value) && !storedDelays.has(value) ? Buffer.from(value) as HeaderValue as Value : value
 }

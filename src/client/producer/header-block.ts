@@ -2,6 +2,7 @@
 import type { RecordHeader } from '../../protocol/record/records.ts'
 import { varintLength, writeVarint } from '../../protocol/record/varint.ts'
 import type { Bytes, RawMessage } from '../arguments.ts'
+import { storedDelays } from './stored-delays.ts'
 
 /** A consumed message has the last value of a repeated header in `headers`, and all values in `repeatedHeaders`. */
 export interface WithHeaders extends Pick<RawMessage, 'headers'> {
@@ -38,6 +39,7 @@ export class HeaderBlock {
     if (headers === undefined) return this
     for (const name in headers) {
       const given = headers[name]!
+      if (typeof given === 'object' && storedDelays.has(given)) continue
       const all = repeatedHeaders?.[name]
       // A forwarded message may have several values for a header. Send them all, unless the program changed the header.
       const value = Array.isArray(all) && all.at(-1) === given ? all : given

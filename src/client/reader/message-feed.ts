@@ -1,4 +1,6 @@
 /** Delivers fetched messages one by one or in batches, in order within each partition. */
+import { isDelayHeader } from '../../protocol/domain/delay-headers.ts'
+import { storedDelays } from '../producer/stored-delays.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ReceivedMessage } from './fetched-messages.ts'
@@ -99,6 +101,7 @@ export function messageOf (
   { offset, timestamp, key, value, headers: list }: ReceivedMessage
 ): ConsumedMessage {
   const headers = list.length === 0 ? {} : Object.fromEntries(list.map(({ key, value }) => [key, asBuffer(value)]))
+  for (const { key } of list) if (isDelayHeader(key) && headers[key]) storedDelays.add(headers[key])
   const message = { topic, partition, offset, timestamp, key: asBuffer(key), value: asBuffer(value), headers }
   const id = list.length === 0 ? undefined : headers[idHeader]
   if (id != null) contentOfId.set(id, { key: message.key, value: message.value })

@@ -17,6 +17,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { programClock } from '../../base/host/program-time.ts'
+import { isDelayHeader } from '../../protocol/domain/delay-headers.ts'
 import type { PointInTime, ProduceMessage, RawMessage } from '../arguments.ts'
 import { messageGivenUp, messageRetried } from '../tracing/diagnostics.ts'
 import { errorText } from '../errors/error-text.ts'
@@ -84,11 +85,6 @@ export interface Failure {
 }
 
 const prefix = 'ringmq-dlq-'
-/**
- * Whether a header is a delay instruction. A topic without delays treats these as ordinary headers, so a failed message
- * may carry them. They must be removed, because the retry topic would act on them.
- */
-const isDelayHeader = (name: string): boolean => /^ringmq-(delay|deliver)/.test(name)
 /** The header in which the broker records when a retry was stored. */
 const createdHeader = 'ringmq-created-at'
 const errorBytesMax = 1024

@@ -58,7 +58,8 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
   [ErrorCode.POLICY_VIOLATION, 'too many messages are pending in this partition (ringmq.pending.max)'],
   [
     ErrorCode.MESSAGE_TOO_LARGE,
-    'a batch with delayed messages is too large: it may store 24 MiB, and decompress to 32 MiB'
+    'the batch is too large: it may decompress to 32 MiB unless the topic has ringmq.delay=false, ' +
+    'and store 24 MiB if it has delayed messages'
   ],
   [
     ErrorCode.INVALID_RECORD,
@@ -77,10 +78,15 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
     ErrorCode.INVALID_RECORD,
     'a message has an unknown header that begins with ringmq-delay or ringmq-deliver; ' +
     'the known ones are ringmq-delay-ms, ringmq-delay-level, ringmq-deliver-at and ringmq-delay-id, ' +
-    `and for conditions ${Object.values(conditionHeaders).join(', ')}`
+    `and for conditions ${Object.values(conditionHeaders).join(', ')}, all in lower case. ` +
+    'A topic with ringmq.delay=false stores any header'
   ],
   [ErrorCode.INVALID_RECORD, 'a half message cannot be delayed: consumers get it when it is committed'],
-  [ErrorCode.POLICY_VIOLATION, 'a topic with cleanup.policy=compact accepts no delayed or half messages'],
+  [
+    ErrorCode.POLICY_VIOLATION,
+    'a topic with cleanup.policy=compact accepts no delayed or half messages; ' +
+    'with ringmq.delay=false, it stores delay headers as ordinary ones'
+  ],
   [ErrorCode.INVALID_RECORD, 'a topic with cleanup.policy=compact accepts no message without a key'],
   [ErrorCode.MESSAGE_TOO_LARGE, 'a topic with cleanup.policy=compact accepts at most 16 MiB in a decompressed batch'],
   [

@@ -97,6 +97,49 @@ function skipBytes (bytes: Uint8Array, at: number): number {
   return next + Math.max(0, length)
 }
 
+type NameTest = (bytes: Uint8Array, nameAt: number, nameBytes: number) => boolean
+
+/**
+ * Returns whether any of the records from `at` on has a header whose name `matches`. Keys and values are skipped, so
+ * this costs less than a search of the bytes, and finds nothing in them. Malformed records only end the walk.
+ *
+ * Short varints are decoded inline, as in {@link RecordScan.read}.
+ */
+export function hasHeader (bytes: Uint8Array, at: number, matches: NameTest): boolean {
+  const { length } = bytes
+  while (at < length) {
+    let raw = bytes[at++]!
+    if (raw >= 0x80) {
+      const second = bytes[at++]!
+      if (second < 0x80) raw = raw & 0x7f | second << 7
+      else {
+        raw = 2 * longVarint(bytes, at - 2) | 0
+        at = next
+      }
+    }
+    if (!(raw >= lengthMin)) return false
+    const end = at + (raw >>> 1)
+    // Skip the attributes and both deltas.
+    at++
+    while (bytes[at++]! >= 0x80);
+    while (bytes[at++]! >= 0x80);
+    if (at >= end) return false
+    at = skipBytes(bytes, skipBytes(bytes, at))
+    if (at + 1 < end && hasName(bytes, at, Math.min(end, length), matches)) return true
+    at = end
+  }
+  return false
+}
+
+function hasName (bytes: Uint8Array, headersAt: number, end: number, matches: NameTest): boolean {
+  for (let at = skipVarint(bytes, headersAt); at < end;) {
+    const nameBytes = Math.max(0, varint(bytes, at))
+    if (matches(bytes, next, nameBytes)) return true
+    at = skipBytes(bytes, next + nameBytes)
+  }
+  return false
+}
+
 export class RecordScan {
   /** The range of the records' timestamps in milliseconds since 1970; Infinity and -1 if no record has a timestamp. */
   oldest = Infinity

@@ -12,8 +12,10 @@
  */
 import { AppendProblem } from '../../protocol/domain/append-problem.ts'
 import { ConditionAction } from '../../protocol/domain/conditions.ts'
+import { isDelayHeaderAt } from '../../protocol/domain/delay-headers.ts'
 import { baseTimestampOf, recordCountOf } from '../../protocol/record/record-batch.ts'
 import { frameKept, next, RecordParts, varint } from '../../protocol/record/record-parts.ts'
+import { hasHeader } from '../../protocol/record/record-scan.ts'
 import { RecordError } from '../../protocol/record/records.ts'
 import { varintLength, writeVarint } from '../../protocol/record/varint.ts'
 import { bodyHeadBytes, createdName, finishBody } from './body.ts'
@@ -21,7 +23,7 @@ import { type Conditions, keyHashAt, putCondition, type Condition } from './cond
 import type { Columns, EntryWriter } from './entries.ts'
 import { Header } from './header.ts'
 import { SlotState } from './slots.ts'
-import { Schedule, scheduleMark, type Terms } from './schedule.ts'
+import { Schedule, type Terms } from './schedule.ts'
 import { type Due, dueAfter } from './deadlines.ts'
 
 export interface DelayLimits {
@@ -36,10 +38,8 @@ export interface BatchCondition extends Condition {
   readonly index: number
 }
 
-/** A quick check (several GB/s) for delayed messages. It only looks for a header prefix, so true means "maybe". */
-export const mayDelay = (payload: Uint8Array): boolean =>
-  // In older versions of Node, Buffer's `includes` calls the array's own `indexOf`, which finds no sequence of bytes.
-  Buffer.prototype.indexOf.call(payload, scheduleMark) !== -1
+/** Whether any of the uncompressed records from `at` on has a delay header, possibly a misspelt one. */
+export const mayDelay = (bytes: Uint8Array, at = 0): boolean => hasHeader(bytes, at, isDelayHeaderAt)
 
 export class DelayedBatch {
   readonly #entries: EntryWriter

@@ -22,15 +22,10 @@ export class Header {
   }
 
   is (name: Uint8Array): boolean {
-    return this.nameBytes === name.length && this.startsWith(name)
-  }
-
-  /** Whether the header's name starts with these bytes. */
-  startsWith (start: Uint8Array): boolean {
     const { bytes, nameAt, nameBytes } = this
-    if (nameBytes < start.length) return false
+    if (nameBytes !== name.length) return false
     // Compare backwards to find a mismatch sooner, because many header names begin alike.
-    for (let i = start.length - 1; i >= 0; i--) if (bytes[nameAt + i] !== start[i]) return false
+    for (let i = name.length - 1; i >= 0; i--) if (bytes[nameAt + i] !== name[i]) return false
     return true
   }
 

@@ -12,6 +12,7 @@
  * {@link Conditions} reads the other names that begin with `ringmq-delay` or `ringmq-deliver`. It rejects unknown ones,
  * because a message with a misspelt header would otherwise be delivered at once.
  */
+import { isDelayHeaderAt } from '../../protocol/domain/delay-headers.ts'
 import { delayLevels } from '../../protocol/domain/delay-levels.ts'
 import { AppendProblem } from '../../protocol/domain/append-problem.ts'
 import { parseDuration, timeMsMin } from '../../base/text/units.ts'
@@ -23,8 +24,6 @@ import type { UnconfirmedJump } from '../../base/timing/dates.ts'
 
 const levelsMs = delayLevels.map(level => parseDuration(level)!)
 
-/** The common prefix of these headers. A batch that does not contain these bytes has no delayed messages. */
-export const scheduleMark = Buffer.from('ringmq-de')
 const none = -1
 
 const names = {
@@ -33,11 +32,9 @@ const names = {
   level: Buffer.from('ringmq-delay-level'),
   id: Buffer.from('ringmq-delay-id')
 }
-const delayStart = Buffer.from('ringmq-delay')
-const deliverStart = Buffer.from('ringmq-deliver')
 
 /** Whether a header is a scheduling header, possibly a misspelt one. */
-export const isSchedule = (header: Header): boolean => header.startsWith(delayStart) || header.startsWith(deliverStart)
+export const isSchedule = ({ bytes, nameAt, nameBytes }: Header): boolean => isDelayHeaderAt(bytes, nameAt, nameBytes)
 
 /** Parses a message's headers to decide whether the message must wait, and if so, in what state and until when. */
 export interface Terms {

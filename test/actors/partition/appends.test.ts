@@ -122,7 +122,8 @@ t.test('a topic stores the codec of the producer, or decompresses up to the maxi
 t.test('a compacted topic rejects every batch that may be delayed or prepared', async t => {
   for (const [delaysByHeaders, more] of [[true, {}], [false, { delays: true }], [false, { prepares: true }]] as const) {
     const { cluster, append } = await start({ settings: compacted, topic: { delaysByHeaders } })
-    t.has(await append(batchOf(), more), { problem: AppendProblem.pendingCompacted })
+    const records = [{ key: 'k', value: 'x', headers: [{ key: 'ringmq-delay-ms', value: '1' }] }]
+    t.has(await append(batchOf({ records }), more), { problem: AppendProblem.pendingCompacted })
     await done(cluster)
   }
 })

@@ -90,6 +90,14 @@ t.test('delivered messages are not delayed again, and keep the times that the br
   t.same(...await replayed(topic))
 })
 
+t.test('a stored delay header does not act', async t => {
+  const topic = 'mirror'
+  await run('topic create mirror --set ringmq.delay=false')
+  await producer.send({ topic, value: 'stored', headers: { 'ringmq-delay-ms': '3600000' } })
+  await admin.alterTopic(topic, { 'ringmq.delay': null })
+  t.same(...await replayed(topic))
+})
+
 t.test('a compacted topic', async t => {
   const topic = 'prices'
   await run('topic create prices --set cleanup.policy=compact --set segment.ms=100 --set min.cleanable.dirty.ratio=0')

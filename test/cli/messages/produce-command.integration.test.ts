@@ -36,6 +36,13 @@ t.test('the lines of consume --json come back as they were, and a wrong line is 
   t.strictSame(await stored('copy'), messages)
 })
 
+t.test('a delay header acts in a written line, but not in the copy of a stored message', async t => {
+  const headers = [{ name: 'ringmq-delay-ms', value: '3600000' }]
+  const lines = [{ value: 'written', headers }, { value: 'copied', headers, offset: 7 }].map(one => JSON.stringify(one))
+  await run('produce --topic delays --from-json --file', join(t.testdir({ lines: lines.join('\n') }), 'lines'))
+  t.match(await stored('delays'), [{ value: 'copied' }])
+})
+
 t.test('blank lines between JSON are skipped, and indented JSON gets advice', async t => {
   const [a, b] = [{ value: 'a' }, { value: 'b' }]
   const dir = t.testdir({

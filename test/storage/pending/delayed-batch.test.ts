@@ -149,8 +149,27 @@ t.test('a batch without headers that schedule is left alone', async t => {
     headers: [header('ringmq-dexterity', '5'), header('a', 'b')]
   }])
   t.same([problem, delayed.delayed, delayed.rest], [AppendProblem.none, 0, undefined])
-  t.ok(mayDelay(batch))
-  t.notOk(mayDelay(buildBatch({ records: [{ value: 'ringmq' }] })))
+  t.notOk(mayDelay(batch, batchHeaderBytes))
+})
+
+t.test('the search finds a delay header behind records of any size, and nothing in keys or values', async t => {
+  const text = 'ringmq-delay-ms'
+  for (const bytes of [0, 40, 100, 10_000, 2_000_000]) {
+    const other = { key: text, value: text.padEnd(bytes), headers: [header('', text), header('ringmq-dlq-error', '')] }
+    const before = [...Array.from({ length: 200 }, () => ({ value: null })), other]
+    const finds = (name: string) =>
+      mayDelay(
+        buildBatch({ records: [...before, { ...other, headers: [header('a', ''), header(name, '')] }] }),
+        batchHeaderBytes
+      )
+    t.same([text, 'RINGMQ_DELIVER_AT', 'ringmqDelay', 'ringmq-del', 'rabbit-delay'].map(finds), [
+      true,
+      true,
+      true,
+      false,
+      false
+    ])
+  }
 })
 
 t.test('wrong headers are named', async t => {

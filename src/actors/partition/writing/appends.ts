@@ -103,6 +103,11 @@ const tooLarge = (bytes: number, bytesMax: number) => ({
   text: `a batch of ${bytes} bytes is too large: the limit is ${bytesMax} (max.message.bytes)`
 })
 
+interface CheckedAppend extends Append {
+  /** Whether the search for delay headers has not cleared the batch. */
+  readonly mayDelay?: boolean
+}
+
 interface StoredRecords {
   readonly baseOffset: number
   readonly lastOffset: number
@@ -177,8 +182,9 @@ export class Appends {
     }
     const limits = this.#options.limits()
     const problem = this.#problem(append, limits, now)
-    if (problem !== ErrorCode.NONE) this.#reject(append, problem, out)
-    else if (limits.storesUncompressed === true && codecOf(records, 0) !== Codec.none) {
+    if (problem !== ErrorCode.NONE) return this.#reject(append, problem, out)
+    if (this.#options.check.mayDelay) append = { ...append, mayDelay: true } as CheckedAppend
+    if (limits.storesUncompressed === true && codecOf(records, 0) !== Codec.none) {
       const result = uncompressed(records, limits.batchBytesMax)
       if (isUint8Array(result)) this.#check({ ...append, records: result }, out, now)
       else this.#reject(append, result, out)
@@ -186,12 +192,12 @@ export class Appends {
     else this.#append(append, out, now)
   }
 
-  #append (append: Append, out: Outbox, now: number): void {
+  #append (append: CheckedAppend, out: Outbox, now: number): void {
     const { records, delays, prepares = false } = append
     const limits = this.#options.limits()
     const recordCount = lastOffsetDeltaOf(records, 0) + 1
     const inTransaction = isTransactional(records, 0)
-    const mayBePending = limits.delaysByHeaders || delays === true || prepares
+    const mayBePending = append.mayDelay === true || delays === true || prepares
     if (!this.#passesSequenceAndFence(append, mayBePending, out, now)) return
 
     // Compacted topics reject messages that are delayed or await their producer's commit. A segment that holds such a
@@ -410,7 +416,8 @@ export class Appends {
     return this.#replica.canAppend ? ErrorCode.NONE : ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
 
-  #problem ({ records, acks, transaction }: Append, limits: PartitionConfig, now: number): number | AppendRejection {
+  #problem (append: Append, limits: PartitionConfig, now: number): number | AppendRejection {
+    const { records, acks, transaction, delays } = append
     const inTransaction = isTransactional(records, 0)
     const problem = this.#logProblem(records, acks, limits)
     if (problem !== ErrorCode.NONE) return problem
@@ -419,7 +426,7 @@ export class Appends {
     const id = producerIdOf(records, 0)
     if (inTransaction && (transaction === undefined || id < 0)) return ErrorCode.INVALID_RECORD
     if (!inTransaction && this.#state.transactions?.openEpoch(id) !== undefined) return ErrorCode.INVALID_TXN_STATE
-    return this.#options.check.check(records, limits, now)
+    return this.#options.check.check(records, limits, now, limits.delaysByHeaders && delays !== true)
   }
 
   /** Returns why the log cannot accept this batch now, or 0 if it can. */

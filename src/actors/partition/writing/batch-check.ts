@@ -13,6 +13,8 @@
  *  compressed    the first batch, later one in 64     every batch
  * ```
  * In a compacted topic every record is checked, because a record without a key could never be compacted.
+ *
+ * Where delay headers act, all records are also searched for them, and so every compressed batch is checked.
  */
 import { AppendProblem, type AppendRejection, appendRejection } from '../../../protocol/domain/append-problem.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
@@ -35,6 +37,7 @@ import {
 } from '../../../protocol/record/record-batch.ts'
 import { RecordScan } from '../../../protocol/record/record-scan.ts'
 import { withRecords } from '../../../protocol/record/with-records.ts'
+import { mayDelay } from '../../../storage/pending/delayed-batch.ts'
 import type { PartitionConfig } from '../messages.ts'
 
 /**
@@ -79,6 +82,8 @@ export class BatchCheck {
    */
   #unopened = 0
   #unopenedNext = 0
+  /** Whether the batch that was last accepted may have a delay header. It is false unless that was searched for. */
+  mayDelay = false
 
   /**
    * @param wallMs     returns the wall-clock time at the monotonic time `now`
@@ -104,18 +109,23 @@ export class BatchCheck {
    * rewritten in place.
    *
    * @param batch  has passed `validateBatch`
+   * @param searches  whether to set {@link mayDelay}
    */
-  check (batch: Uint8Array, limits: Limits, now: number): ErrorCode | AppendRejection {
+  check (batch: Uint8Array, limits: Limits, now: number, searches = false): ErrorCode | AppendRejection {
+    this.mayDelay = false
     if (baseSequenceOf(batch, 0) < 0 && hasProducer(batch, 0)) return ErrorCode.INVALID_RECORD
-    if (limits.compaction.isEnabled) return this.#checkKeyed(batch, limits, now)
-    return isPlain(batch, 0) ? this.#checkPlain(batch, limits, now) : this.#checkOther(batch, limits, now)
+    if (limits.compaction.isEnabled) return this.#checkKeyed(batch, limits, now, searches)
+    if (!isPlain(batch, 0)) return this.#checkOther(batch, limits, now, searches)
+    this.mayDelay = searches && mayDelay(batch, batchHeaderBytes)
+    return this.#checkPlain(batch, limits, now)
   }
 
-  #checkKeyed (batch: Uint8Array, limits: Limits, now: number): ErrorCode | AppendRejection {
+  #checkKeyed (batch: Uint8Array, limits: Limits, now: number, searches: boolean): ErrorCode | AppendRejection {
     if (hasBrokerAttributes(batch)) return ErrorCode.INVALID_RECORD
     return unpack(batch, unpackedBytesMax, AppendProblem.tooLargeToCompact, records => {
       const keyless = this.#scan.readKeyed(records, recordCountOf(batch, 0), baseTimestampOf(batch, 0))
       if (keyless === undefined) return ErrorCode.INVALID_RECORD
+      this.mayDelay = searches && mayDelay(records)
       return keyless.length > 0
         ? appendRejection(AppendProblem.keyMissing, keyless)
         : this.#checkTimestamps(batch, limits, now)
@@ -137,20 +147,20 @@ export class BatchCheck {
   }
 
   /** Checks a batch that is compressed, or has attributes that clients must not set. */
-  #checkOther (batch: Uint8Array, limits: Limits, now: number): ErrorCode {
+  #checkOther (batch: Uint8Array, limits: Limits, now: number, searches: boolean): ErrorCode {
     const codec = codecOf(batch, 0)
     if (codec > Codec.zstd || hasBrokerAttributes(batch)) return ErrorCode.INVALID_RECORD
     const count = recordCountOf(batch, 0)
     // To save CPU, a plausible batch may be accepted without decompressing it. One that claims more records than it has
     // bytes is always checked, because even the best compression needs about a byte per record.
     if (
-      count <= batch.length && (this.#unopened > 0 || !limits.checkRecords) &&
+      !searches && count <= batch.length && (this.#unopened > 0 || !limits.checkRecords) &&
       this.#hasRecentTimestamps(batch, limits, now)
     ) {
       this.#unopened--
       return ErrorCode.NONE
     }
-    return this.#open(batch, count, limits, now)
+    return this.#open(batch, count, limits, now, searches)
   }
 
   /**
@@ -170,13 +180,18 @@ export class BatchCheck {
       timestampBeforeMaxMs >= this.#clockMs
   }
 
-  #open (batch: Uint8Array, count: number, limits: Limits, now: number): ErrorCode {
+  #open (batch: Uint8Array, count: number, limits: Limits, now: number, searches: boolean): ErrorCode {
     let isValid = false
     try {
       const baseTimestamp = baseTimestampOf(batch, 0)
-      isValid = withPayload(batch, unpackedBytesMax, records => this.#scan.read(records, 0, count, baseTimestamp))
+      isValid = withPayload(batch, unpackedBytesMax, records => {
+        this.mayDelay = searches && mayDelay(records)
+        return this.#scan.read(records, 0, count, baseTimestamp)
+      })
     } catch (error) {
       if (!(error instanceof CompressionError)) throw error
+      // The intake of delayed messages unpacks further, and refuses what it cannot search.
+      this.mayDelay = searches
       if (error instanceof UnpackedSizeError) return this.#checkUnopened(batch, count, limits, now)
     }
     this.#unopenedNext = isValid ? Math.min(unopenedMax, this.#unopenedNext * 2 + 1) : 0

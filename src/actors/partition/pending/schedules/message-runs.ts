@@ -2,6 +2,7 @@
  * Writes the messages of a partition's due schedules, in a batch that commits atomically with the schedules' updates. A
  * schedule's payload is its message as one encoded record.
  */
+import { isDelayHeader } from '../../../../protocol/domain/delay-headers.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../../base/ids.ts'
 import { type EntryWriter, joinedFlag } from '../../../../storage/pending/entries.ts'
@@ -16,7 +17,7 @@ import { needsPacking, type Rejection, type Run, type Runs, type StartedRun } fr
 const nameHeader = 'ringmq-schedule'
 const tickHeader = 'ringmq-tick'
 /** A schedule's message must not set the two headers above. Nor may it set a delay: only direct sends can do that. */
-const refusedHeader = /^ringmq-(delay|deliver|schedule$|tick$)/
+const refusedHeader = /^ringmq-(schedule|tick)$/
 /** The most bytes that `nameHeader` and `tickHeader` add to a message, not counting the schedule's name. */
 const addedBytesMax = 64
 /** Caps a schedule's message size even if the topic allows more, because brokers limit what they send each other. */
@@ -57,7 +58,7 @@ export class MessageRuns implements Runs {
     if (compaction?.isEnabled === true) {
       return [ErrorCode.POLICY_VIOLATION, 'a topic with cleanup.policy=compact accepts no schedules']
     }
-    const refused = headers.find(({ key }) => refusedHeader.test(key))
+    const refused = headers.find(({ key }) => isDelayHeader(key) || refusedHeader.test(key))
     if (refused !== undefined) {
       return [ErrorCode.INVALID_RECORD, `the message of a schedule cannot have the header ${refused.key.slice(0, 100)}`]
     }
