@@ -1,6 +1,4 @@
-/**
- * After partitions were added, a Kafka client's cancel or release reaches the message where its key belonged before.
- */
+/** A Kafka client's cancel or release reaches its message in any partition of the topic. */
 import t from 'tap'
 import { type OutgoingMessage, RingMQ } from '../../src/index.ts'
 import { numbers } from '../client/consumer-kit.ts'
@@ -27,10 +25,9 @@ const send = async (messages: OutgoingMessage[]) => await client.producer().send
 const waiting = async (topic: string) =>
   (await Array.fromAsync(delayed.list({ topic }))).map(({ ownId, state }) => `${ownId} ${state}`).sort().join()
 
-async function grow (topic: string, messages: OutgoingMessage[], replicas = 3): Promise<void> {
-  await admin.createTopic({ name: topic, partitions: 2, replicas, config: { 'ringmq.delay': 'true' } })
+async function create (topic: string, messages: OutgoingMessage[], replicas = 3): Promise<void> {
+  await admin.createTopic({ name: topic, partitions: 6, replicas })
   await send(messages)
-  await admin.addPartitions(topic, 6)
 }
 /** A condition has a few bytes in its partition until it is settled. */
 const settled = (topic: string) =>
@@ -45,19 +42,15 @@ const indexOfLeader = async (topic: string, partition: number): Promise<number> 
   return Number(all.find(({ nodeId }) => nodeId === leader)!.name.at(-1))
 }
 
-t.test('a condition acts only on a message with its key and name that was sent before it', async t => {
+t.test('a condition has acted on the message with its name when it is acknowledged', async t => {
   const topic = 'kinds'
-  const large = keys.map(key => ({ ...reminder(topic, `large-${key}`), value: 'x'.repeat(400_000) }))
-  await grow(topic, [
+  await create(topic, [
     ...['cancelled', 'carried', 'other key', 'no key'].map(key => reminder(topic, key)),
     reminder(topic, 'held', { 'ringmq-delay-hold-ms': '3600000' }),
-    { ...reminder(topic, 'clock ahead'), timestamp: Date.now() + 600_000 },
-    ...large
+    { ...reminder(topic, 'clock ahead'), timestamp: Date.now() + 600_000 }
   ])
   await send([
-    ...['cancelled', 'clock ahead', 'never sent', ...large.map(({ key }) => String(key))].map(key =>
-      cancel(topic, key)
-    ),
+    ...['cancelled', 'clock ahead', 'never sent'].map(key => cancel(topic, key)),
     {
       ...cancel(topic, 'carried'),
       value: 'paid',
@@ -67,27 +60,28 @@ t.test('a condition acts only on a message with its key and name that was sent b
     { ...cancel(topic, 'no key'), key: null },
     record(topic, newPartition, 'held', { 'ringmq-delay-release': 'held' })
   ])
-  await settled(topic)
-  t.equal(await waiting(topic), 'held waiting,no key waiting,other key waiting')
+  t.equal(await waiting(topic), 'held waiting')
   const pages = await Promise.all([...brokers.running.values()].map(metricsText))
   const misses = pages.reduce((sum, page) => sum + Number(/^ringmq_signals_unmatched_total (\d+)/m.exec(page)![1]), 0)
-  t.equal(misses, 3)
+  t.equal(misses, 1)
 })
 
-t.test('a condition spares a message that has arrived after it, whatever its timestamp', async t => {
+t.test('cancel, then send the same name again, also in a transaction', async t => {
   const topic = 'later'
-  await grow(topic, [reminder(topic, 'pin')])
-  for (const key of keys) {
-    await send([cancel(topic, key)])
-    await send([{ ...reminder(topic, key), timestamp: Date.now() - 60_000 }])
+  await create(topic, keys.slice(5).map(key => reminder(topic, key)))
+  const producer = client.producer({ transactionalId: 'again' })
+  for (const [index, key] of keys.entries()) {
+    if (index % 2 === 0) await send([cancel(topic, key)])
+    else await producer.transaction(tx => tx.send(cancel(topic, key) as never))
+    await send([{ ...reminder(topic, key), partition: 1 }])
   }
   await settled(topic)
-  t.equal((await delayed.stats({ topic })).pending, keys.length + 1)
+  t.same((await Array.fromAsync(delayed.list({ topic }))).map(({ partition }) => partition), keys.map(() => 1))
 })
 
 t.test('a condition in a transaction is forwarded at the commit, and never after an abort', async t => {
   const topic = 'transactions'
-  await grow(topic, ['aborted', 'committed'].map(key => reminder(topic, key)))
+  await create(topic, ['aborted', 'committed'].map(key => reminder(topic, key)))
   const producer = client.producer({ transactionalId: 'shop' })
   await t.rejects(
     producer.transaction(async tx => {
@@ -104,7 +98,7 @@ t.test('a condition in a transaction is forwarded at the commit, and never after
 
 t.test('a condition waits for a target whose own transaction is open', async t => {
   const topic = 'open'
-  await grow(topic, [reminder(topic, 'pin')])
+  await create(topic, [reminder(topic, 'pin')])
   await client.producer({ transactionalId: 'slow' }).transaction(async tx => {
     await tx.send(reminder(topic, 'open') as never)
     await send([cancel(topic, 'open'), cancel(topic, 'pin')])
@@ -113,24 +107,18 @@ t.test('a condition waits for a target whose own transaction is open', async t =
   await eventually(t, async () => (await delayed.stats({ topic })).pendingBytes, 0)
 })
 
-t.test('a condition outlasts the restart of its leader while the partition of its target is down', async t => {
+t.test('a condition is sent while the partition of its target is down', async t => {
   const topic = 'outage'
-  await grow(topic, keys.map(key => reminder(topic, key)), 1)
+  await create(topic, keys.map(key => reminder(topic, key)), 1)
   const target = await indexOfLeader(topic, oldPartition)
   const leaders = await Promise.all([2, 3, 4, 5].map(partition => indexOfLeader(topic, partition)))
   const partition = 2 + leaders.findIndex(leader => leader !== target)
-  const source = leaders[partition - 2]!
   await brokers.stop(target)
-  await send(keys.map(key => ({ ...cancel(topic, key), partition })))
+  const sent = send(keys.map(key => ({ ...cancel(topic, key), partition })))
 
   const lookup = await delayed.queryNamed({ topic, delayName: '1' })
   t.match([lookup.state, lookup.unsearched?.[0]], ['unknown', oldPartition], 'a lookup names what it could not ask')
-  await send([{ ...reminder(topic, '1'), partition, key: 'another' }])
-  t.pass('a waiting condition does not hold up its name')
-
-  await brokers.stop(source)
-  await Promise.all([brokers.start(source), brokers.start(target)])
-  await using again = new RingMQ({ brokers: brokers.running.get(source)!.address, timeout: '2m' })
-  await eventually(t, async () => (await again.delayedProducer().stats({ topic })).pending, 1)
-  t.match(await again.delayedProducer().queryNamed({ topic, delayName: '1' }), { state: 'waiting', partition })
+  await brokers.start(target)
+  await sent
+  t.equal(await waiting(topic), '')
 })

@@ -125,7 +125,9 @@ export class PlainSlots {
     this.#open.delete(entry.producerId)
     const { isCommit } = entry.marker!
     const type = isCommit ? ControlType.commit : ControlType.abort
-    const entries = written.map(one => this.#apply(entry, { ...one, type }, isCommit ? slotOf(one) : undefined))
+    // A condition has got its place while its transaction was open.
+    const committed = (one: Written): PlainSlot => ({ ...this.slots.get(one.id) ?? slotOf(one), state: one.state })
+    const entries = written.map(one => this.#apply(entry, { ...one, type }, isCommit ? committed(one) : undefined))
     this.onStep?.({ entry, data: undefined, entries, slots: this.slots })
   }
 

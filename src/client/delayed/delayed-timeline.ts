@@ -48,7 +48,7 @@ export async function timelineOf (cluster: Cluster, message: DelayedMessage, now
       )
     } else lines.push(...await deliveryOf(cluster, topic, partition, deliveredOffset))
   } else if (state === 'expired') {
-    lines.push('a release acts only in its own partition; the metric signals_unmatched_total counts those that missed')
+    lines.push('the metric signals_unmatched_total counts the releases that have found no message')
   } else if (state === 'replaced') lines.push('query by its name to find the message that is pending now')
   else if (state === 'unknown') {
     if (offset < end || await isReached(cluster, topic.name, { partition, offset: offset + 1 })) {

@@ -1,4 +1,5 @@
 /** Sends the messages of one transaction in order, batched by partition, and stops at the first failure. */
+import { isDelayHeader } from '../../protocol/domain/delay-headers.ts'
 import { copyArgument } from '../../base/copy-argument.ts'
 import { timeoutSignal } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
@@ -49,6 +50,8 @@ export class OpenTransaction implements Transaction {
   #isBegun = false
   /** One acknowledged message. {@link isCommitted} tries to read it to learn whether the transaction committed. */
   #stored: SentMessage | undefined
+  /** Whether the program has set a delay header itself, so that a stored message may be hidden. */
+  #hasDelayHeaders = false
   /** Whether a failed batch may have been stored after all, which makes the next sequence number uncertain. */
   #hasLostBatch = false
   #failure: { readonly error: unknown } | undefined
@@ -155,6 +158,7 @@ export class OpenTransaction implements Transaction {
     return this.#track(async () => {
       refuseSurplus('send', surplus)
       const message = checkedInTransaction(serialized<RawSend>(given, serializers), this.#settings.partitioner)
+      for (const name in message.headers) this.#hasDelayHeaders ||= isDelayHeader(name)
       if (message[condition] !== undefined) {
         message[condition].waits = this.#delayed?.hasUsed(message[condition]) === true
       }
@@ -239,7 +243,8 @@ export class OpenTransaction implements Transaction {
         for (const condition of signals ?? []) condition.match = matches?.[condition.index]
         return baseOffset
       })
-      if (this.#delayed?.mayHide(topic) !== true) this.#stored ??= { topic, partition, offset: baseOffset }
+      const mayBeHidden = this.#hasDelayHeaders || this.#delayed?.asksForHeaders(topic) === true
+      if (!mayBeHidden) this.#stored ??= { topic, partition, offset: baseOffset }
       sequence.advance(batch.count, baseSequence)
       return baseOffset
     } catch (error) {

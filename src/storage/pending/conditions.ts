@@ -4,8 +4,9 @@
  * | message | state | columns |
  * |---|---|---|
  * | cancels or releases at once | `condition` | `action`, `target`; the body is empty |
- * | may be forwarded | `condition` | also its key's hash in `token`, its arrival in `due`; a miss sets `attempts` |
- * | has a name, in a topic that forwards | its own | `token`, its arrival |
+ * | may be forwarded | `condition` | also its place in `token` and `due`; a miss sets `attempts` |
+ * | the same below level 19 | `condition` | its key's hash in `token`, and its arrival in `due` |
+ * | has a name, in a topic with pinned partitions | its own | `token`, its arrival |
  * | cancels or releases when it is delivered | its own | `action`, `target` |
  * | replaces | `condition` | the idempotency key that it will take |
  * | is held | `held` | `due` is the expiry; `afterReleaseMs` |
@@ -138,26 +139,61 @@ export class Conditions {
   }
 }
 
-/** Stores a cancel or release request. It gets an empty body so that it can be moved in the log like any message. */
+/**
+ * Stores a cancel or release request. It gets an empty body so that it can be moved in the log like any message.
+ * @param token  from {@link forwardingToken}
+ */
 export function putCondition (
   entries: EntryWriter,
   index: number,
   { action, target }: Condition,
   nowMs: number,
-  keyHash = 0
+  token = 0
 ): void {
   entries.reserve(bodyHeadBytes)
   finishBody(entries.bytes, entries.end, entries.end + bodyHeadBytes, nowMs, 0, 0)
   entries.end += bodyHeadBytes
   entries.put(index, {
-    due: keyHash === 0 ? 0 : fixedDeadline(nowMs),
+    due: token === 0 ? 0 : fixedDeadline(nowMs),
     state: SlotState.condition,
     priority: 0,
     attempts: 0,
-    token: keyHash,
+    token,
     idempotencyKey: '',
     optional: { action, target }
   }, bodyHeadBytes)
+}
+
+export interface Forwarding {
+  /** Whether every cancel or release that misses is tried in the other partitions. */
+  readonly forwardsByName?: boolean
+  /** Whether partitions were added while named messages waited, which is the only reason below the new level. */
+  readonly forwardsConditions?: boolean
+}
+
+/** The token of a condition whose place is not known yet. Hashes of keys lie below it, and partitions above. */
+export const placeSought = 2 ** 32
+
+/**
+ * Returns the token of a new condition, which is 0 unless it may be forwarded.
+ * @param isHere  whether its target waits in this partition
+ */
+export function forwardingToken (limits: Forwarding, isHere: boolean, bytes: Uint8Array, keyAt: number): number {
+  if (limits.forwardsByName === true) return isHere ? 0 : placeSought
+  return limits.forwardsConditions === true ? keyHashAt(bytes, keyAt) : 0
+}
+
+export const seeksPlace = (slots: PendingSlots, slot: number): boolean => slots.rare(slot).token === placeSought
+
+export const placeColumns = ({ partition, end }: { readonly partition: number, readonly end: number }) => (
+  { token: placeSought + 1 + partition, due: fixedDeadline(end) }
+)
+
+/** Returns what other partitions need to know about a condition, which is nothing while it seeks its place. */
+export function routeOf (slots: PendingSlots, slot: number) {
+  const [{ token }, due] = [slots.rare(slot), slots.due(slot)]
+  if (token < placeSought) return { keyHash: token, arrivedMs: due }
+  return token === placeSought ? {} : { place: { partition: token - placeSought - 1, end: due } }
 }
 
 /** Hashes the key of a record or body, whose length is at `keyAt`. The result is 0 only for a null key. */

@@ -19,18 +19,23 @@ import { hasHeader } from '../../protocol/record/record-scan.ts'
 import { RecordError } from '../../protocol/record/records.ts'
 import { varintLength, writeVarint } from '../../protocol/record/varint.ts'
 import { bodyHeadBytes, createdName, finishBody } from './body.ts'
-import { type Conditions, keyHashAt, putCondition, type Condition } from './conditions.ts'
+import {
+  type Conditions,
+  type Forwarding,
+  forwardingToken,
+  placeSought,
+  putCondition,
+  type Condition
+} from './conditions.ts'
 import type { Columns, EntryWriter } from './entries.ts'
 import { Header } from './header.ts'
 import { SlotState } from './slots.ts'
 import { Schedule, type Terms } from './schedule.ts'
 import { type Due, dueAfter } from './deadlines.ts'
 
-export interface DelayLimits {
+export interface DelayLimits extends Forwarding {
   /** The longest allowed delay. */
   readonly delayMsMax: number
-  /** Whether a cancel or release that misses is tried in other partitions, for which it needs its record's key. */
-  readonly forwardsConditions?: boolean
 }
 
 /** A request to cancel, release or replace a pending message, with the index of its record in the batch. */
@@ -43,6 +48,7 @@ export const mayDelay = (bytes: Uint8Array, at = 0): boolean => hasHeader(bytes,
 
 export class DelayedBatch {
   readonly #entries: EntryWriter
+  readonly #holds: (name: string) => boolean
   /** The default parser of record headers, which reads the headers that delay a message. */
   readonly schedule = new Schedule()
   readonly #header = new Header()
@@ -60,6 +66,8 @@ export class DelayedBatch {
   conditions: BatchCondition[] = []
   /** The cancels and releases that messages with a delay carry, if those are due already. */
   carried: BatchCondition[] = []
+  /** Whether any of `conditions` or `carried` may have to act in another partition. */
+  forwards = false
   /** The idempotency keys of the batch's delayed records. No other pending message may have one of them. */
   idempotencyKeys: string[] = []
   /** The index of the record for each idempotency key. */
@@ -67,8 +75,10 @@ export class DelayedBatch {
   /** The client's batch without the delayed records that {@link split} took out, or undefined if none remains. */
   rest: Uint8Array | undefined
 
-  constructor (entries: EntryWriter) {
+  /** @param holds  returns whether a message with this name waits in the partition */
+  constructor (entries: EntryWriter, holds = (_name: string) => false) {
     this.#entries = entries
+    this.#holds = holds
   }
 
   /**
@@ -99,6 +109,7 @@ export class DelayedBatch {
     this.idempotencyKeyRecords = []
     this.conditions = []
     this.carried = []
+    this.forwards = false
     this.rest = this.#edited = undefined
     this.#entries.clear()
   }
@@ -142,13 +153,14 @@ export class DelayedBatch {
             index,
             conditions.condition!,
             nowMs,
-            forwardsConditions ? keyHashAt(payload, keyAt) : 0
+            this.#token(conditions.condition!, payload, limits)
           )
           this.conditions.push({ ...conditions.condition!, index })
           continue
         }
         if (conditions.condition !== undefined && conditions.isDue(this.schedule, nowMs)) {
           this.carried.push({ ...conditions.condition, index })
+          this.forwards ||= limits.forwardsByName === true && !this.#holds(conditions.condition.target)
         }
       } else if (terms.dueMs < 0) {
         if (terms.idempotencyKey !== '') return AppendProblem.malformed
@@ -171,6 +183,12 @@ export class DelayedBatch {
     this.#edited = undefined
     if (this.#entries.count > 0 && kept.length > 0) this.rest = frameKept(batch, edited, kept, youngestMs)
     return AppendProblem.none
+  }
+
+  #token ({ target }: Condition, payload: Uint8Array, limits: DelayLimits): number {
+    const token = forwardingToken(limits, this.#holds(target), payload, this.#parts.keyAt)
+    this.forwards ||= token === placeSought
+    return token
   }
 
   #columnsOf (conditions: Conditions, nowMs: number): Columns & Due {

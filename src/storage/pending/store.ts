@@ -48,6 +48,8 @@ import { type BodyPlace, PendingSlots, SlotState } from './slots.ts'
 export interface SlotsWatcher {
   /** Called when the slot of a pending message was added or changed. */
   set(slot: number): void
+  /** Called instead when a transaction has added it. */
+  opened?(slot: number): void
   /** Called after a finished message is removed from the table. Another message may now get its slot number. */
   ended(slot: number, id: number, outcome: PendingStatus): void
   /** Called before the slot of an aborted transaction is removed. */
@@ -278,6 +280,7 @@ export class PendingStore {
     this.slots.setState(slot, SlotState.open)
     transaction.slots.push(slot)
     this.#open.set(producer, transaction)
+    this.watcher?.opened?.(slot)
   }
 
   #endTransaction (producer: number, isCommitted: boolean): void {

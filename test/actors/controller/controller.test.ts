@@ -1,8 +1,9 @@
 /** The controllers of several brokers together: decisions, forwarding, and the metadata that every broker learns. */
 import t from 'tap'
+import { withLevel } from '../../../src/config/delay-default.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { groupsTopic } from '../../../src/protocol/domain/internal-topics.ts'
-import { featureRange } from '../../../src/protocol/domain/versions.ts'
+import { featureRange, newLevel } from '../../../src/protocol/domain/versions.ts'
 import type { TopicId } from '../../../src/base/ids.ts'
 import { clientId, groupsId } from './broker-node.ts'
 import { Cluster, shown, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
@@ -478,7 +479,7 @@ t.test('settings reach the partitions', async t => {
     })
   t.match(alter([{ name: 'retention.ms', operation: 'set', value: '1000' }]), { results: [{ errorCode: 0 }] })
   for (const node of cluster.nodes) {
-    for (const { config } of node.partitions.values()) t.same(config, { 'retention.ms': '1000' })
+    for (const { config } of node.partitions.values()) t.same(config, withLevel({ 'retention.ms': '1000' }, newLevel))
   }
   t.match(alter([{ name: 'min.insync.replicas', operation: 'set', value: '2' }]), { results: [{ errorCode: 0 }] })
   t.match(alter([{ name: 'retention.ms', operation: 'delete', value: null }]), { results: [{ errorCode: 0 }] })
@@ -486,7 +487,9 @@ t.test('settings reach the partitions', async t => {
   // A replica that starts later has the settings of now.
   cluster.stop(3)
   cluster.restart(3)
-  for (const { config } of cluster.node(3).partitions.values()) t.same(config, { 'min.insync.replicas': '2' })
+  for (const { config } of cluster.node(3).partitions.values()) {
+    t.same(config, withLevel({ 'min.insync.replicas': '2' }, newLevel))
+  }
 })
 
 t.test('a replica that starts again is told what is meant now, whatever it was made from', async t => {

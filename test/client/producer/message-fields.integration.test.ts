@@ -103,21 +103,15 @@ t.test('a message with a delay waits, in send, in a batch and in an ordered prod
   await t.rejects(delayed.stats({ topic: 'missing' }), { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: /missing/ })
 })
 
-t.test('a transaction delays messages in a topic that allows it, and fails in another', async t => {
+t.test('a transaction delays messages in a default topic', async t => {
   const { client } = await openNumbers(t)
-  await client.admin().createTopic({ name: 'later', config: { 'ringmq.delay': 'true' } })
+  await client.admin().createTopic({ name: 'later' })
   await client.producer().transaction(tx => {
     tx.send({ topic: 'later', value: 'x', delay: '1h' })
   })
   t.match(await client.delayedProducer().stats({ topic: 'later' }), { delivered: 0 })
   await client.producer().send({ topic: 'later', value: 'now' })
   t.equal(String((await read(client, 1, 'later'))[0]!.value), 'now')
-  await t.rejects(
-    client.producer().transaction(tx => {
-      tx.send({ topic, value: 'x', delay: '1h' })
-    }),
-    { code: 'INVALID_CONFIG' }
-  )
 })
 
 t.test('headers and settings can be in a Map', async t => {

@@ -45,7 +45,9 @@ async function lengthOf (path: string, bytesMax = Infinity): Promise<number> {
 }
 
 const letters = 'large.mails.dlq'
-for (const name of ['large', 'json', 'headers', 'long-headers']) await ok('POST /topics', { name, partitions: 1 })
+for (const name of ['large', 'json', 'headers', 'long-headers']) {
+  await ok('POST /topics', { name, partitions: 1, settings: { 'ringmq.delay': 'false' } })
+}
 await ok('POST /topics', { name: letters, partitions: 1, settings: { 'ringmq.retry.of': 'large/mails' } })
 await store(['large', letters], { value: Buffer.alloc(size) }, { value: 'next' })
 await store(['large'], { key: Buffer.alloc(5e6), value: 'v', headers: [{ key: 'h', value: Buffer.alloc(5e6, 0xff) }] })

@@ -85,7 +85,7 @@ async function fetches (stage: Stage): Promise<Buffer> {
 }
 
 async function upload (stage: Stage, batch = batchOf(1, 1_000_000)): Promise<Buffer> {
-  await stage.topic('uploads', 1)
+  await stage.topic('uploads', 1, { 'ringmq.delay': 'false' })
   return requestFrame(apis.produce, 9, produceTo('uploads', [0], batch))
 }
 

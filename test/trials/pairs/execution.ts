@@ -181,7 +181,10 @@ export class Execution {
     if (found !== undefined) return found
     const settings = this.#program.topics[name] ?? {}
     const { partitions = 1, dedup, hasDelayHeaders } = settings
-    const config = { ...dedup && { 'ringmq.dedup': dedup }, ...hasDelayHeaders === true && { 'ringmq.delay': 'true' } }
+    const config = {
+      ...dedup && { 'ringmq.dedup': dedup },
+      ...hasDelayHeaders === false && { 'ringmq.delay': 'false' }
+    }
     const beganMs = this.#host.nowMs
     // A consumer that is starting creates the topics that it names.
     const admin = this.#operator.admin()

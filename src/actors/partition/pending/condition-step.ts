@@ -8,7 +8,7 @@
  */
 import { ConditionAction } from '../../../protocol/domain/conditions.ts'
 import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
-import { afterReleaseMsOf, replacingStateOf } from '../../../storage/pending/conditions.ts'
+import { afterReleaseMsOf, placeSought, replacingStateOf } from '../../../storage/pending/conditions.ts'
 import { Changed, type EntryWriter } from '../../../storage/pending/entries.ts'
 import { type PendingSlots, SlotState } from '../../../storage/pending/slots.ts'
 import type { BusySlots } from './busy-slots.ts'
@@ -40,7 +40,8 @@ export class ConditionStep {
   forward (slot: number, action: ConditionAction): boolean {
     const { slots, entries, busy, mayForward } = this.#dependencies
     if (this.#owner !== -1 || action === ConditionAction.replace || slots.rare(slot).token === 0) return false
-    if (!mayForward) return false
+    // The intake limits the conditions that have a place.
+    if (!mayForward && slots.rare(slot).token < placeSought) return false
     busy.add(slot)
     entries.change(slots.id(slot), Changed.attempts, { attempts: 1 })
     return true

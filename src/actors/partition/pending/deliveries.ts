@@ -19,7 +19,13 @@ import { Heap, type HeapItem } from '../../../base/collections/heap.ts'
 import type { Message } from '../../../base/effect.ts'
 import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
 import { bodyHeadBytes, createdMsOf, recordBytesMax, writeRecord } from '../../../storage/pending/body.ts'
-import { carriedConditionOf, dueRankOf, keyHashAt, putCondition } from '../../../storage/pending/conditions.ts'
+import {
+  carriedConditionOf,
+  dueRankOf,
+  type Forwarding,
+  forwardingToken,
+  putCondition
+} from '../../../storage/pending/conditions.ts'
 import { EntryWriter, joinedFlag } from '../../../storage/pending/entries.ts'
 import { isDelayed } from '../../../storage/pending/listing.ts'
 import { SlotState } from '../../../storage/pending/slots.ts'
@@ -75,10 +81,9 @@ export interface PendingMetrics extends ConditionMetrics {
   undelivered(count: number): void
 }
 
-export interface DeliverySettings {
+export interface DeliverySettings extends Forwarding {
   /** Whether delivered batches get the timestamp type LogAppendTime. Their timestamp is the broker's either way. */
   readonly usesAppendTime?: boolean
-  readonly forwardsConditions?: boolean
 }
 
 export interface DeliveriesOptions {
@@ -286,7 +291,8 @@ export class Deliveries {
     reportUnread(unread, store.slots, this.#replica, out)
   }
 
-  #write ({ slots, bodies }: Delivery, { slots: table }: PendingStore, wallMs: number, out: Outbox): void {
+  #write ({ slots, bodies }: Delivery, store: PendingStore, wallMs: number, out: Outbox): void {
+    const table = store.slots
     let size = batchHeaderBytes
     for (const body of bodies) if (body !== undefined) size += recordBytesMax(body.length)
     if (this.#messages.length < size) this.#messages = new Uint8Array(size)
@@ -307,13 +313,8 @@ export class Deliveries {
       entries.deliver(table.id(slot))
       const condition = carriedConditionOf(table, slot)
       if (condition !== undefined) {
-        putCondition(
-          entries,
-          count,
-          condition,
-          wallMs,
-          this.#limits().forwardsConditions ? keyHashAt(body, bodyHeadBytes) : 0
-        )
+        const isHere = this.#conditions.holds(condition.target, false, store)
+        putCondition(entries, count, condition, wallMs, forwardingToken(this.#limits(), isHere, body, bodyHeadBytes))
         // This message cancels or releases another one. Register that now, under the offset that this message will get,
         // because the other message may come later in the same batch and must then be held back.
         this.#conditions.add(this.#replica.log.logEndOffset + 1 + count, condition)

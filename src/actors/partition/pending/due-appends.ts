@@ -1,9 +1,10 @@
 /**
  * Holds the replies to batches whose messages were due on arrival, until those are delivered. Otherwise the producer's
- * next message could overtake them. docs/internals/pending.md says which batches do not wait.
+ * next message could overtake them. docs/internals/pending.md says which batches do not wait. Likewise, a reply waits
+ * until the batch's cancels and releases have acted in other partitions; see forwards.ts.
  *
  * If the delivery takes too long, or the partition moves to another thread, an idempotent producer gets
- * REQUEST_TIMED_OUT. Others are told of success, because their retry would be stored twice.
+ * REQUEST_TIMED_OUT. Others are told of success, because their retry would be stored twice, unless a condition is open.
  */
 import { assert } from '../../../base/assert.ts'
 import type { Message } from '../../../base/effect.ts'

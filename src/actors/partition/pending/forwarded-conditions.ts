@@ -1,4 +1,4 @@
-/** Carries out the cancels and releases that other partitions have forwarded; see forwards.ts. */
+/** Looks up and carries out the cancels and releases that other partitions have forwarded; see forwards.ts. */
 import { ConditionAction } from '../../../protocol/domain/conditions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
@@ -20,16 +20,23 @@ export type CommandDone = (messages: readonly PendingMessage[], out: Outbox) => 
 
 const wanted = { cancel: PendingStatus.cancelled, release: PendingStatus.waiting }
 
-/** @param run  runs a command on this partition's messages */
+/**
+ * @param holds  returns whether a message will have this name once the queued conditions have acted
+ * @param run  runs a command on this partition's messages
+ */
 export function tryForwarded (
   { signals: conditions, replyTo, correlation }: ForwardedConditions,
-  { slots }: PendingStore,
+  { slots, end: storeEnd }: PendingStore,
+  holds: (name: string) => boolean,
   run: (command: Command, done: CommandDone, out: Outbox) => void,
   out: Outbox
 ): void {
-  const results = conditions.map(({ target }): number =>
-    slots.findByKey(target) === -1 ? Tried.missed : Tried.unsettled
-  )
+  const results = conditions.map(({ target, place, keyHash }): number => {
+    if (slots.findByKey(target) === -1 && !holds(target)) return Tried.missed
+    return (place ?? keyHash) === undefined ? Tried.found : Tried.unsettled
+  })
+  // A partition without a store has no end.
+  const end = results.includes(Tried.found) ? storeEnd : 0
   const named = [...results.keys()].filter(index => results[index] === Tried.unsettled)
   const targets = new Map<number, number>()
   const act = (action: 'cancel' | 'release', out: Outbox, then: (out: Outbox) => void): void => {
@@ -43,15 +50,22 @@ export function tryForwarded (
     }, out)
   }
   const respond = (out: Outbox): void =>
-    out.tell<ConditionsTried>(replyTo, { kind: 'signals-tried', correlation, errorCode: ErrorCode.NONE, results })
+    out.tell<ConditionsTried>(replyTo, { kind: 'signals-tried', correlation, errorCode: ErrorCode.NONE, results, end })
   const messages = named.map(index => ({ offset: -1, ownId: conditions[index]!.target }))
-  run({ action: 'query', withContent: true, messages }, (found, out) => {
+  const withContent = conditions.some(({ keyHash }) => keyHash !== undefined)
+  run({ action: 'query', withContent, messages }, (found, out) => {
     for (const [at, index] of named.entries()) {
-      const { content, offset } = found[at]!
+      const { content, offset, awaitsTransaction } = found[at]!
+      const { place, keyHash, arrivedMs = 0 } = conditions[index]!
+      const slot = slots.find(offset)
+      if (place !== undefined) {
+        if (awaitsTransaction === true) results[index] = Tried.blocked
+        else if (slot !== -1 && offset < place.end) targets.set(index, offset)
+        else results[index] = Tried.missed
+        continue
+      }
       // The condition stays unsettled if the message is in an open transaction, or its key did not fit into this read.
       if (content === undefined) continue
-      const { keyHash, arrivedMs } = conditions[index]!
-      const slot = slots.find(offset)
       // A message from before the partitions were added has 0 as the time of its arrival.
       if (slot !== -1 && slots.rare(slot).token < arrivedMs && keyHashOf(content) === keyHash) {
         targets.set(index, offset)

@@ -147,7 +147,10 @@ export class Queries {
       else if (request.kind === 'count-pending') this.#count(request, store, out)
       else if (request.kind === 'find-pending-keys') this.#findKeys(request, store, out)
       else if (request.kind === 'pending-command') this.#command(request, store, out)
-      else tryForwarded(request, store, (...run) => this.#begin(request, store, ...run), out)
+      else {
+        const holds = (name: string): boolean => this.#conditions.holds(name, false, store)
+        tryForwarded(request, store, holds, (...run) => this.#begin(request, store, ...run), out)
+      }
     }
     // A leadership transfer blocks appends. Keep the changes queued, because the transfer may fail.
     if (!this.#replica.canAppend) return

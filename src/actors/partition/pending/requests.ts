@@ -1,5 +1,14 @@
 /** The requests and replies for undelivered messages, which are delayed or await their producer's commit. */
-import { type Guarded, integerOf, isBoolean, isCount, isText, listOf, shapeOf } from '../../../base/encoding/guards.ts'
+import {
+  type Guarded,
+  integerOf,
+  isBoolean,
+  isCount,
+  isText,
+  listOf,
+  optional,
+  shapeOf
+} from '../../../base/encoding/guards.ts'
 import { ConditionAction } from '../../../protocol/domain/conditions.ts'
 import type { PendingStatus } from '../../../protocol/domain/pending-status.ts'
 import type { ActorId, TopicId } from '../../../base/ids.ts'
@@ -84,28 +93,38 @@ export interface PendingListed extends Reply, PendingTotals {
   readonly messages: readonly PendingMessage[]
 }
 
-/** A cancel or release that has found no message in the partition `from`. */
+/** A partition in which a message with some name has waited, and an offset that is above that message's id. */
+export type NamePlace = Guarded<typeof isNamePlace>
+const isNamePlace = shapeOf({ partition: isCount, end: isCount })
+
+/** A cancel or release that finds no message in the partition `from`. Without optional fields, it only asks. */
 export type ForwardedCondition = Guarded<typeof isForwardedCondition>
 const isForwardedCondition = shapeOf({
   from: isCount,
   action: integerOf(ConditionAction.cancel, ConditionAction.release),
   target: (value): value is string => isText(value) && value !== '',
-  /** The hash of the record's key, which the target must share. */
-  keyHash: integerOf(1),
-  /** When the condition reached its leader, in milliseconds since 1970. It must not act on a later message. */
-  arrivedMs: integerOf(1)
+  place: optional(isNamePlace),
+  /** Below the new level, the hash of the record's key, which the target must share. */
+  keyHash: optional(integerOf(1)),
+  /** With that, when the condition reached its leader. It must not act on a later message. */
+  arrivedMs: optional(integerOf(1))
 })
 export const forwardedMax = 2000
 
-/** What has become of a forwarded condition. If several partitions report on it, the highest value counts. */
-export const Tried = { missed: 0, unsettled: 1, found: 2 } as const
+/**
+ * What has become of a forwarded condition. If several partitions report on it, the highest value counts. `blocked`
+ * means that an open transaction holds up the target in its place.
+ */
+export const Tried = { missed: 0, unsettled: 1, found: 2, blocked: 3 } as const
 
 const conditionsTried = fallibleReply(
   'signals-tried',
   { results: [] },
   {
     /** A {@link Tried} for each condition. */
-    results: listOf(integerOf(0, Tried.found), forwardedMax)
+    results: listOf(integerOf(0, Tried.blocked), forwardedMax),
+    /** The `end` of the places that were found. */
+    end: optional(isCount)
   }
 )
 
@@ -123,7 +142,8 @@ export type PendingCounted = ReplyTo<CountPending>
 export type FindPendingKeys = Declared<typeof remotePendingRequests, 'find-pending-keys'>
 export type PendingKeysFound = ReplyTo<FindPendingKeys>
 export type ForwardedConditions = Declared<typeof remotePendingRequests, 'forwarded-signals'>
-export type ConditionsTried = ReplyTo<ForwardedConditions>
+/** The gateway's reply also has the place of each name that was sought and found. */
+export type ConditionsTried = ReplyTo<ForwardedConditions> & { readonly places?: ReadonlyArray<NamePlace | undefined> }
 
 /** Asks the gateway to try the conditions in the topic's other partitions. */
 export interface ForwardConditions extends Request<ConditionsTried> {

@@ -68,6 +68,7 @@ export class WaitingConditions {
       // The operation is already queued if this leader appended it itself, before the store was created.
       if (this.#queues?.holding(slots.id(slot)) === undefined) this.add(slots.id(slot), conditionOf(slots, slot))
       this.changed(slot)
+      this.#options.forwards.changed(slots, slot)
     }
   }
 
@@ -93,6 +94,12 @@ export class WaitingConditions {
     const owner = store?.slots.findByKey(key) ?? -1
     if (owner === -1) return isInFlight ? found : Match.missed
     return actsNow && !this.#options.busy.has(owner) ? Match.found : store!.slots.id(owner)
+  }
+
+  /** Whether a message with this key may wait here once the queued conditions have acted. See {@link predict}. */
+  holds (key: string, isInFlight: boolean, store: PendingStore | undefined): boolean {
+    const match = this.predict(key, isInFlight, store, true)
+    return match === Match.unknown ? store!.slots.findByKey(key) !== -1 : match !== Match.missed
   }
 
   /** Whether a cancel, release or replacement below the offset `end` is outstanding for this idempotency key. */
@@ -151,10 +158,8 @@ export class WaitingConditions {
     if (queue !== undefined) queues.changed.add(queue)
     // A stored request to replace a message turns into the new delayed message. Once it has, the request is done.
     if (isDelayed(slots.state(slot))) queues.remove(slots.id(slot))
-    if (!isForwarded(slots, slot)) return
-    // It no longer holds up its key here.
-    queues.remove(slots.id(slot))
-    this.#options.forwards.add(slots.id(slot))
+    // A condition that has missed no longer holds up its key here.
+    if (isForwarded(slots, slot)) queues.remove(slots.id(slot))
   }
 
   ended (id: number): void {

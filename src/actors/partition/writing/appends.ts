@@ -244,8 +244,9 @@ export class Appends {
     const { acks } = append
     const replyOffset = repeated?.original?.baseOffset ?? baseOffset
     if (acks === 0) return this.#respond(out, append.replyTo, append.correlation, ErrorCode.NONE, replyOffset)
-    if (delayed?.hasDue === true) {
-      return this.#respondDelivered(append, { baseOffset, lastOffset: end - 1, appendTimeMs }, out, now)
+    if (delayed?.hasDue === true || delayed?.forwards === true) {
+      const stored = { baseOffset, lastOffset: end - 1, appendTimeMs }
+      return this.#respondDelivered(append, stored, delayed.forwards === true, out, now)
     }
     const waiting = acks === -1 ? this.#waitingForCopies : this.#waiting
     waiting.push(end, replyOffset, append.replyTo, append.correlation, duplicateCount, appendTimeMs)
@@ -274,7 +275,7 @@ export class Appends {
     const isReused = check.kind !== 'next' && this.#reused.isReused(records)
     if (check.kind === 'duplicate' && !isReused) {
       this.#options.metrics.duplicate()
-      if (mayBePending) this.#respondDelivered(append, { ...check }, out, now)
+      if (mayBePending) this.#respondDelivered(append, { ...check }, true, out, now)
       else this.#respondStored(append, check, 0, out)
       return false
     }
@@ -382,16 +383,22 @@ export class Appends {
   /**
    * Like {@link #respondStored}, once the batch's due messages are delivered. If that takes too long, an idempotent
    * producer asks again. Any other would store the batch twice, and so is told of its success.
+   *
+   * @param forwards  whether its conditions may act in other partitions. No success is reported before they have
    */
-  #respondDelivered (append: Append, stored: StoredRecords, out: Outbox, now: number): void {
+  #respondDelivered (append: Append, stored: StoredRecords, forwards: boolean, out: Outbox, now: number): void {
     const { records, acks, replyTo, correlation } = append
-    if (acks === 0 || isTransactional(records, 0)) return this.#respondStored(append, stored, 0, out)
-    const canRepeat = producerIdOf(records, 0) >= 0
-    this.#options.pending.awaitDelivery(
+    if (acks === 0 || (isTransactional(records, 0) && !forwards)) return this.#respondStored(append, stored, 0, out)
+    const mustRepeat = producerIdOf(records, 0) >= 0 || forwards
+    const { pending } = this.#options
+    const { placedCount } = pending
+    pending.awaitDelivery(
       stored.baseOffset,
       stored.lastOffset,
       (errorCode, out) => {
-        const succeeds = errorCode === ErrorCode.NONE || (errorCode === ErrorCode.REQUEST_TIMED_OUT && !canRepeat)
+        // A miss that was predicted for this partition may have become a match in another.
+        if (forwards && pending.placedCount !== placedCount) this.#matches?.delete(stored.baseOffset)
+        const succeeds = errorCode === ErrorCode.NONE || (errorCode === ErrorCode.REQUEST_TIMED_OUT && !mustRepeat)
         if (succeeds) this.#respondStored({ acks, replyTo, correlation }, stored, 0, out)
         else this.#respond(out, replyTo, correlation, errorCode, -1)
       },

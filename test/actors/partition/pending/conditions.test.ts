@@ -217,6 +217,16 @@ t.test('a full partition takes cancels, and a key that its batch has named is re
   await done(cluster)
 })
 
+t.test('a full partition takes the replacement of a message, but not of a free name', async t => {
+  const { cluster, leader } = await setUp({ settings: { 'ringmq.pending.max': '1' } })
+  await put(cluster, leader, record('old', { ms: 1000, id: 'a' }))
+  await put(cluster, leader, record('newer', { ms: 1000, replace: 'a' }), record('newest', { ms: 1000, replace: 'a' }))
+  t.match(await cluster.call(leader, append(record('y', { ms: 0, replace: 'b' }))), { problem: AppendProblem.tooMany })
+  await cluster.run(2000)
+  t.same(values(leader), ['newest'])
+  await done(cluster)
+})
+
 t.test('bad conditions reject the whole batch', async t => {
   const { cluster, leader } = await setUp()
   const end = leader.log.logEndOffset

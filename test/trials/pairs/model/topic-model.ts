@@ -51,9 +51,6 @@ export class TopicModel {
     if (message.idempotencyKey !== undefined && this.#topic.settings.dedup === undefined) {
       return this.#expectError(send, 'INVALID_CONFIG', 'ringmq.dedup')
     }
-    if (send.transaction !== undefined && delay !== undefined && this.#topic.settings.hasDelayHeaders !== true) {
-      return this.#expectError(send, 'INVALID_CONFIG', 'ringmq.delay')
-    }
     const waitMs = hold ?? delay ?? 0
     const awaited = waitMs > 0 ? send.transaction : undefined
     const one: Accepted = {
