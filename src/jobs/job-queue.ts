@@ -9,7 +9,6 @@ import type { JobScheduleTiming } from '../client/schedule-timing.ts'
 import { warnOnce } from '../client/warnings.ts'
 import {
   batchJobsMax,
-  batchOptionsProblem,
   checkBatch,
   checkedCount,
   checkedDelay,
@@ -205,7 +204,6 @@ export class JobQueue {
    * @example await queue.putBatch([{ topic: 'emails', body: 'anna' }, { topic: 'emails', body: 'ben', priority: 1 }])
    */
   putBatch (jobs: readonly JobToPut[]): Promise<number[]> {
-    if (arguments.length === 2) warnOnce(batchOptionsProblem)
     return rejecting(() => {
       const checked = mapBatch(jobs, job => {
         checkOptions(job, batchJobNames)

@@ -1,7 +1,6 @@
 /** The header by which a topic drops duplicates. An `idempotencyKey` sets it, and is refused where it would not act. */
 import { systemClock } from '../../base/clock.ts'
 import { type Bytes, isBytes, type RawMessage } from '../arguments.ts'
-import type { KnownTopic } from '../cluster/topic-router.ts'
 import { RingMQError } from '../errors/error.ts'
 
 export const idHeader = 'ringmq-id'
@@ -10,8 +9,8 @@ export const idHeader = 'ringmq-id'
 export const contentOfId = new WeakMap<Uint8Array, { readonly key: Buffer | null, readonly value: Buffer | null }>()
 
 /**
- * Removes the id that a message has inherited from a consumed one with another value or key. Otherwise all messages that
- * are made from that one would count as duplicates of the first.
+ * Removes the id that a message has inherited from a consumed one with another value or key. Otherwise all messages
+ * that are made from that one would count as duplicates of the first.
  */
 export function withoutInheritedId<Message> (given: Message): Message {
   const message = given as RawMessage
@@ -26,8 +25,15 @@ export function withoutInheritedId<Message> (given: Message): Message {
 const isSame = (given: Bytes | null, read: Buffer | null): boolean =>
   given === read || (isBytes(given) && read?.equals(typeof given === 'string' ? Buffer.from(given) : given) === true)
 
+/** What the client has looked up about a topic. */
+interface Topic {
+  readonly name: string
+  readonly idTtlMs?: number | undefined
+  readonly ignoresIds?: boolean
+}
+
 /** Returns an error if the topic would store the duplicates of a message with an idempotency key. */
-export function duplicatesProblem (topic: KnownTopic, timestampMs: number | undefined): RingMQError | undefined {
+export function duplicatesProblem (topic: Topic, timestampMs: number | undefined): RingMQError | undefined {
   // Only a broker of version 0.7.0 leaves out `idTtlMs`.
   const { name, ignoresIds, idTtlMs = ignoresIds === true ? 0 : Infinity } = topic
   if (idTtlMs === 0) {

@@ -196,8 +196,6 @@ export function checkBatch (jobs: unknown): void {
   throw invalidArgument('jobs', jobs, allowed)
 }
 
-export const batchOptionsProblem = 'putBatch has no second argument; write options such as delay into each job'
-
 /** Converts each job of a batch. If that fails, the error names the job's index. */
 export function mapBatch<From, To> (jobs: readonly From[], convert: (job: From) => To): To[] {
   checkBatch(jobs)

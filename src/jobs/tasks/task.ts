@@ -6,7 +6,6 @@ import { RingMQError, shown } from '../../client/errors/error.ts'
 import type { JobScheduleTiming } from '../../client/schedule-timing.ts'
 import { warnOnce } from '../../client/warnings.ts'
 import {
-  batchOptionsProblem,
   checkedDuration,
   checkOptions,
   mapBatch,
@@ -84,7 +83,6 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
    * @example await resize.putBatch([{ value: 'cat.png' }, { value: 'dog.png', priority: 1 }])
    */
   putBatch (jobs: ReadonlyArray<ValueToPut<T>>): Promise<number[]> {
-    if (arguments.length === 2) return Promise.reject(rejection(batchOptionsProblem))
     const convert = (job: ValueToPut<T>): FlowChild => {
       if (!('value' in Object(job))) {
         const given = isPlainObject(job) ? `{ ${Object.keys(job).slice(0, 5).join(', ')} }` : shown(job)

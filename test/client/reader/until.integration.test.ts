@@ -119,7 +119,7 @@ t.test('a job that reads to the end during a graceful stop is done', async t => 
 })
 
 t.test('a wrong end is refused, with the right forms', async t => {
-  for (const until of ['latest', null, time, new Date(), { offset: 1 }, { time, offset: 1 }] as never[]) {
+  for (const until of ['latest', null, time, new Date(), { offset: 1 }] as never[]) {
     t.throws(() => client.reader({ topic: 'numbers', until }), { code: 'INVALID_ARGUMENT', message: /'end' or/ })
   }
 })

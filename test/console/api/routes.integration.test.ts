@@ -500,7 +500,8 @@ t.test('a job is found and cancelled, and its worker is told', async t => {
     t.same([await ok(`GET ${byKey}`), await ok(`POST ${byKey}/cancel`)], [{ id }, { id }])
     for (const request of [`POST /jobs/${id}/touch`, `PUT /jobs/${id}/progress`, `PUT /jobs/${id}/result`]) {
       const refusal = keep === '0' ? { status: 404 } : { status: 409, code: 'CANCELLED' }
-      t.match((await api(`${request}?token=${token}`, 'x')).json, { ...refusal, detail: /was cancelled/ }, request)
+      const body = request.startsWith('PUT') ? 'x' : undefined
+      t.match((await api(`${request}?token=${token}`, body)).json, { ...refusal, detail: /was cancelled/ }, request)
     }
     t.equal((await api(`POST /jobs/${id}/cancel`)).json.code, keep === '0' ? 'NOT_FOUND' : 'FINISHED')
     t.same([(await api(`GET ${byKey}`)).status, (await api(`GET /jobs/${id}/result`)).status], [404, 404])
