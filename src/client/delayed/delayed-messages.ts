@@ -94,9 +94,12 @@ export class DelayedMessages {
   /** Queries or changes the messages with this name in all partitions. The caller must have been admitted. */
   async anywhere (known: KnownTopic, action: Action, delayName: string, dueMs = -1): Promise<DelayedMessage> {
     const name = { delayName }
-    const { topic, found, offsets, undecided, unsearched } = isQuery(action)
-      ? await this.#briefSearch.find(known, delayName)
-      : await this.search.findOrFail(known, delayName)
+    const brief = isQuery(action) ? await this.#briefSearch.find(known, delayName) : undefined
+    // If no partition has replied, even a query has nothing to report.
+    const { topic, found, offsets, undecided, unsearched } =
+      brief && brief.unsearched.length < brief.topic.partitions.length
+        ? brief
+        : await this.search.findOrFail(known, delayName)
     const partitions = [...found, ...undecided].slice(0, isQuery(action) ? 1 : undefined)
     const { retriedChanges } = this
     const messages = await Promise.all(partitions.map(async partition => {

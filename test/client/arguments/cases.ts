@@ -75,7 +75,7 @@ const asAdmin = (step: (admin: Admin, topic: string) => Promise<unknown>): Case<
 const conditions = () => ({ delayName: 'id', priority: 5 })
 const sendOne = (more = {}): Case<ClientScene> => ({ other, topic }) => other.producer().send(message(topic, more))
 const waiting = sendOne({ ...conditions(), delay: '1h' })
-const byKey: Arguments = topic => [{ topic, delayName: 'id' }]
+const byDelayName: Arguments = topic => [{ topic, delayName: 'id' }]
 const scheduled: Case<ClientScene> = ({ other, topic }) =>
   other.delayedProducer().setSchedule('name', message(topic), yearly())
 const byName: Arguments = topic => [{ topic, name: 'name' }]
@@ -153,15 +153,19 @@ export const clientCases: Cases<ClientScene> = {
     delayed(topic => [message(topic), new Date(laterMs), conditions()]),
     readDelayed
   ),
-  'DelayedProducer.cancelNamed': steps(waiting, delayed(byKey), readDelayed),
+  'DelayedProducer.cancelNamed': steps(waiting, delayed(byDelayName), readDelayed),
+  'DelayedProducer.reschedule': async scene => {
+    const { id } = await waiting(scene) as { id: string }
+    return await steps(delayed(() => [id, new Date(laterMs)]), readDelayed)(scene)
+  },
   'DelayedProducer.rescheduleNamed': steps(
     waiting,
-    delayed(topic => [...byKey(topic), new Date(laterMs)]),
+    delayed(topic => [...byDelayName(topic), new Date(laterMs)]),
     readDelayed
   ),
   'DelayedProducer.releaseNamed': steps(
     sendOne({ ...conditions(), delay: '1h', hold: '1h' }),
-    delayed(byKey),
+    delayed(byDelayName),
     readDelayed
   ),
   'DelayedProducer.setSchedule': steps(delayed(topic => ['name', message(topic), yearly()]), readSchedule),
@@ -323,7 +327,7 @@ export const jobCases: Cases<JobScene> = {
   'JobQueue.putBatch': steps(queue(topic => [[job(topic), job(topic)]]), readJobs),
   'JobQueue.putFlow': steps(queue(topic => [flow(topic)]), readJobs),
   'JobQueue.addFlow': steps(queue(topic => [flow(topic)]), readJobs),
-  'JobQueue.cancel': steps(putOne, queue(byKey)),
+  'JobQueue.cancel': steps(putOne, queue(topic => [{ topic, idempotencyKey: 'id' }])),
   'JobQueue.complete': reserved(job => [job, bytes('result')]),
   'JobQueue.delete': reserved(job => [job]),
   'JobQueue.deleteBatch': reserved(job => [[job]]),
