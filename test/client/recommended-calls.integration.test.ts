@@ -99,17 +99,3 @@ t.test('forEach of a transactional consumer stores each output once, although a 
   for await (const { value } of client.reader({ topic: 'invoices' })) if (seen.push(String(value)) === 3) break
   t.same(seen, ['a', 'b', 'end'])
 })
-
-t.test('ensureTopic warns if the existing topic has less than the program asks for', async t => {
-  const admin = client.admin()
-  const warnings = t.capture(process, 'emitWarning')
-  await admin.ensureTopic({ name: 'early', partitions: 2, config: { 'retention.ms': '1d' } })
-  await admin.ensureTopic({ name: 'early', partitions: 1, replicas: 1, config: { 'retention.ms': '2d' } })
-  t.same(warnings.args(), [])
-  await admin.ensureTopic({ name: 'early', partitions: 3, replicas: 3, config: { 'ringmq.dedup': 'id' } })
-  t.match(warnings.args(), [
-    [/fewer than 3 partitions/, 'RingMQWarning'],
-    [/fewer than 3 replicas/, 'RingMQWarning'],
-    [/without the setting ringmq.dedup/, 'RingMQWarning']
-  ])
-})

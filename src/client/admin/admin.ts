@@ -116,17 +116,22 @@ export class Admin {
   }
 
   /**
-   * Creates a topic if it is missing, so every instance of a program may call this when it starts. An existing topic
-   * keeps its partitions, replicas and settings, and needs no right to create it. If it has less than you ask for,
-   * for example because a consumer has created it with defaults, the SDK prints a warning.
+   * Creates a topic if it is missing, so every instance of a program may call this when it starts. It never changes an
+   * existing topic, and rejects one with fewer partitions or replicas, a shorter retention, another `cleanup.policy` or
+   * `ringmq.dedup`, or a default that differs from a setting in `config`. Other values that are set on the topic hold.
+   * An existing topic needs no right to create it, but checking `config` needs DescribeConfigs.
    *
    * @returns whether this call created the topic; false also if a retry found it created already
+   * @throws RingMQError  INVALID_CONFIG with the command that changes the topic
    * @example await client.admin().ensureTopic({ name: 'orders', partitions: 3 })
    */
   async ensureTopic (topic: NewTopic): Promise<boolean> {
     topic = copyArgument(topic)
     const create = creationOf(topic)
+    const { partitions = 1, replicas = 1 } = topic
+    const settings = settingsOf(topic)
     return await this.#admit(async ({ router: { cluster } }) => {
+      const { requireAsWanted } = await import('./topic-shortfall.ts')
       let wasMissing = false
       const explain = (error: Error): never => {
         if (!wasMissing || !isRetriable(error)) throw error
@@ -134,18 +139,18 @@ export class Admin {
       }
       const isCreated = await retrying(cluster.timeoutMs, async inTime => {
         const found = await inTime(cluster.existingTopics([topic.name])).catch(ignoreDenial)
-        const existing = found?.[0]
-        if (existing !== undefined) {
-          // Ignore errors from this check, because the user may lack the right to read the topic's settings.
-          await inTime(warnOfShortfall(cluster, topic, existing.partitions)).catch(() => {})
-          return false
+        if (found?.[0] === undefined) {
+          wasMissing = true
+          const isNew = await inTime(create(cluster)).then(() => true, (error: unknown) => {
+            // A client that may create the topic but not describe it learns only in this way that it exists.
+            if (found === undefined && existsAlready(error)) return false
+            throw error
+          })
+          if (isNew || (partitions <= 1 && replicas <= 1 && settings.length === 0)) return isNew
         }
-        wasMissing = true
-        return await inTime(create(cluster)).then(() => true, (error: unknown) => {
-          // A client that may create the topic but not describe it learns only in this way that it exists.
-          if (found === undefined && existsAlready(error)) return false
-          throw error
-        })
+        const existing = found?.[0] ?? (await inTime(cluster.topics([topic.name])))[0]!
+        await inTime(requireAsWanted(cluster, existing, { partitions, replicas, settings }))
+        return false
       }, error => isRetriable(error) || existsAlready(error))
         .catch(explain)
       if (wasMissing) await untilLed(cluster, topic.name).catch(explain)
@@ -684,20 +689,12 @@ export function creationOf (topic: NewTopic): (cluster: Cluster) => Promise<Crea
     if (count !== -1 && !isCount(count)) throw invalidArgument(what, count, 'a whole number from 1 on')
   }
   warnOfChanges(config, topicChangeWarnings)
-  const settings = Object.entries(config).map(([name, value]) => setting(name, value))
+  const settings = settingsOf(topic)
   return async cluster => await cluster.createTopic(name, partitions, replicas, settings)
 }
 
-/** Warns if a topic lacks wanted partitions, replicas or settings. Other differences are taken to be deliberate. */
-async function warnOfShortfall (cluster: Cluster, wanted: NewTopic, found: readonly PartitionInfo[]): Promise<void> {
-  const { name, partitions = 0, replicas = 0, config = {} } = wanted
-  const warn = (what: string): void => warnOnce(`topic ${name} already exists ${what}; ensureTopic does not change it`)
-  if (found.length < partitions) warn(`with fewer than ${partitions} partitions`)
-  if (found.some(partition => partition.replicas.length < replicas)) warn(`with fewer than ${replicas} replicas`)
-  const keys = Object.keys(config)
-  const settings = keys.length === 0 ? [] : await cluster.topicSettings(name)
-  for (const key of keys) if (!settings.some(setting => setting.name === key)) warn(`without the setting ${key}`)
-}
+const settingsOf = ({ config }: NewTopic) =>
+  Object.entries(fromMap(config ?? {})).map(([name, value]) => setting(name, value))
 
 /** Returns a new topic once it has leaders, or undefined without Describe, which Create does not imply. @internal */
 export async function untilLed (cluster: Cluster, topic: string): Promise<TopicInfo | undefined> {

@@ -158,7 +158,7 @@ class Skip {
     const existing = await this.#cluster.existingTopics([letter.topic]).catch(error => {
       throw lookupFailure(error, letter.topic, 'Write', this.#cluster.username)
     })
-    if (existing.length === 0) await openRetryTopics(router, [names], false)
+    if (existing.length === 0) await openRetryTopics(router, [names])
     await raiseSizeLimitFor(router, letter)
     return await fenced(this.#cluster, letter, read)
   }

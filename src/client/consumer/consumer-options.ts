@@ -31,7 +31,8 @@ export interface GroupOptions<Key = Buffer, Value = Buffer> extends Deserializer
   readonly group: string
   /**
    * The topics to read, as names or as patterns such as `/^orders-/`. A pattern also finds topics that are created
-   * later. It never matches internal, retry or dead-letter topics.
+   * later. It never matches internal, retry or dead-letter topics. A consumer does not create a missing topic: it tells
+   * `onError`, reads the others meanwhile, and reads that topic from its beginning once it exists.
    */
   readonly topics: ReadonlyArray<string | RegExp>
   /**

@@ -11,6 +11,7 @@ import { guarded } from '../callbacks.ts'
 import { requireIsolation, requireWhole } from '../consumer/consumer-options.ts'
 import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
+import { awaitTopic } from '../cluster/missing-topics.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import type { LoopStop } from '../loop-stop.ts'
@@ -33,6 +34,7 @@ export type ReadUntil = 'end' | { readonly time: PointInTime }
 
 /** Options of `client.reader()`. */
 export interface ReaderOptions<Key = Buffer, Value = Buffer> extends DeserializerOptions<Key, Value> {
+  /** If it is missing, a loop without `until` tells `onError` and waits for it. Everything else fails. */
   readonly topic: string
   /** The partitions to read. By default the reader reads all of them, including partitions that are added later. */
   readonly partitions?: readonly number[] | undefined
@@ -88,7 +90,7 @@ const defaultFetchBytes = 2 ** 20
  * any error except `DESERIALIZER_FAILED`, the next call continues at the same position.
  */
 export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<ConsumedMessage<Key, Value>> {
-  readonly #options: TopicReadingOptions
+  #options: TopicReadingOptions
   readonly #deserializer: Deserializer<Key, Value>
   readonly #clientRuns: Runs
   readonly #load: () => Promise<OpenClient>
@@ -136,6 +138,17 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
       throw error
     })
     return await this.#reading
+  }
+
+  /** A loop without `until` waits for a missing topic, all of whose messages are then new. */
+  async #getOnceCreated (stop: AbortSignal): Promise<TopicReading> {
+    const { topic, from, until, onError } = this.#options
+    if (until === undefined && this.#reading === undefined) {
+      await awaitTopic((await this.#open()).router.cluster, topic, onError, stop, () => {
+        if (from === 'latest') this.#options = { ...this.#options, from: 'earliest' }
+      })
+    }
+    return await this.#get()
   }
 
   /**
@@ -186,7 +199,10 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
       }
       if (stop.aborted) return undefined
       if (reading === undefined) {
-        reading = await untilAborted(outlastOutage(async () => await this.#get(), this.#options.onError, stop), stop)
+        reading = await untilAborted(
+          outlastOutage(async () => await this.#getOnceCreated(stop!), this.#options.onError, stop),
+          stop
+        )
         reading?.forgetEnds()
       }
       return await reading?.next(stop)

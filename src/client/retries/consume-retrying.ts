@@ -15,7 +15,7 @@ import { FailureStore } from './failure-store.ts'
 import { PausedThrows } from './paused-throws.ts'
 import { type RetryNames, retryNames } from './retry-names.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
-import { failureSettings, openRetryTopics, reopenRetryTopics } from './retry-topics.ts'
+import { failureSettings, prepareToRead } from './retry-topics.ts'
 import { type RetriedWork, RetryingWork } from './retrying-work.ts'
 import { StartMarks } from './start-marks.ts'
 
@@ -37,9 +37,10 @@ export async function consumeRetrying (
 ): Promise<void> {
   const { router, consume } = client
   const namesOf = (topic: string): RetryNames => retryNames(topic, loop.group, policy.topicSuffix)
-  const open = async (topics: readonly string[], areNamed: boolean): Promise<void> => {
+  const missing = new Set<string>()
+  const prepare = async (topics: readonly string[]): Promise<void> => {
     const names = topics.map(namesOf)
-    await (areNamed ? openRetryTopics(router, names) : reopenRetryTopics(router, names, false))
+    for (const topic of await prepareToRead(router, names)) if (loop.topics.includes(topic)) missing.add(topic)
     if (loop.start === 'latest') return
     // A failure costs only repeats, so one partition without a leader must not keep the consumer from the others.
     await skipEarlierRetries(router.cluster, loop.group, names, 'classic').catch(error => {
@@ -49,7 +50,7 @@ export async function consumeRetrying (
   const writer = await untilAborted(
     outlastOutage(
       async () => {
-        await open(loop.topics, true)
+        await prepare(loop.topics)
         const transactions = client.runTransactions(options.transactions, failureSettings)
         // A previous process with this id may have left a transaction open, which blocks fetching the group's offsets.
         // Running an empty transaction aborts it.
@@ -80,7 +81,6 @@ export async function consumeRetrying (
     pausedThrows: new PausedThrows(loop.group, policy),
     store: new FailureStore(router, writer, loop.onError, runner)
   }
-  const prepare = (matched: readonly string[]): Promise<void> => open(matched, false)
   const companions = (matched: readonly string[]): string[] => {
     const names = [...loop.topics, ...matched].map(namesOf)
     keepRecent(shared.names, names.flatMap(each => [[each.topic, each], [each.retries, each]] as const))
@@ -94,7 +94,7 @@ export async function consumeRetrying (
   await consume(
     // The default assignor evens out only the totals, so it could give one member nothing but idle retry partitions.
     // `range` gives each consumer an equal share of each topic, so that none is left with only retry topics.
-    { ...loop, prepare, companions, retriesOf: loop.group, onRevoked, assignor: 'range' },
+    { ...loop, missing: [...missing], prepare, companions, retriesOf: loop.group, onRevoked, assignor: 'range' },
     reading => new RetryingWork(reading, shared),
     signals
   ).finally(() => runner.listenersEnded)

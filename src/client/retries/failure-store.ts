@@ -11,7 +11,7 @@ import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import type { NextOffset } from '../consumer/consumed-message.ts'
 import { brokerDateOf } from './broker-date.ts'
 import { bytesOf, type Failure, messageOf, publishFailure } from './failed-message.ts'
-import { raiseSizeLimitFor, reopenRetryTopics } from './retry-topics.ts'
+import { raiseSizeLimitFor, openRetryTopics } from './retry-topics.ts'
 
 /** The progress in a partition since its last commit. */
 export interface Progress {
@@ -87,7 +87,7 @@ export class FailureStore {
     generation: Generation,
     isAgain: boolean
   ): Promise<void> {
-    if (isAgain) await reopenRetryTopics(this.#router, [...new Set(failures.map(({ names }) => names))])
+    if (isAgain) await openRetryTopics(this.#router, [...new Set(failures.map(({ names }) => names))])
     const date = await brokerDateOf(this.#router.cluster)
     const messages = failures.map(failure => messageOf(failure, date))
     for (const message of messages) await raiseSizeLimitFor(this.#router, message)

@@ -5,6 +5,7 @@
  * starts, and again after each failed write to them.
  */
 import type { Cluster } from '../cluster/cluster.ts'
+import { topicToRead } from '../cluster/missing-topics.ts'
 import { retrying } from '../deadlines.ts'
 import type { RawMessage } from '../arguments.ts'
 import { isDenial } from '../errors/broker-error.ts'
@@ -44,52 +45,44 @@ export const failureSettings = producerSettings({ compression: 'gzip', compressi
 
 type Settings = Readonly<Record<string, string>>
 
+/** The topic to imitate. Without one, the brokers' defaults apply. */
+type Origin = KnownTopic | undefined
+
 interface WantedTopic {
   readonly name: string
-  readonly origin: KnownTopic
+  readonly origin: Origin
   readonly wanted: Settings
 }
 
 /**
- * Creates or checks the retry and dead-letter topics. It throws INVALID_CONFIG if one serves another purpose.
- * @param createsOrigins  whether the brokers may create an original topic that is missing
+ * Like {@link openRetryTopics}, for a consumer that is about to read these topics. It leaves out those that have
+ * neither messages nor retries yet, because the retry topic is to copy their partitions and settings.
+ * @returns the names of the missing topics
  */
-export async function openRetryTopics (
-  router: TopicRouter,
-  all: readonly RetryNames[],
-  createsOrigins = true
-): Promise<void> {
-  const origins = await Promise.all(all.map(async ({ topic }) => await router.findFor('Read', topic, createsOrigins)))
-  await openTopics(router, all, origins)
+export async function prepareToRead (router: TopicRouter, all: readonly RetryNames[]): Promise<string[]> {
+  const origins = await Promise.all(all.map(async names => await originOf(router, names)))
+  await openTopics(router, all.filter((_, i) => origins[i] !== undefined), origins.filter(one => one !== undefined))
+  return all.filter(({ topic }, i) => origins[i]?.name !== topic).map(({ topic }) => topic)
 }
 
-/**
- * Like {@link openRetryTopics}, for topics that may have been deleted. Their retries are the only copies and go on, so
- * the retry topic takes the place of the original, which is not created again.
- */
-export async function reopenRetryTopics (
-  router: TopicRouter,
-  all: readonly RetryNames[],
-  createsOrigins = true
-): Promise<void> {
-  const { cluster } = router
-  const exists = async (name: string): Promise<boolean> =>
-    (await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.existingTopics([name])))).length > 0
-  const origins = await Promise.all(all.map(async ({ topic, retries }) => {
-    if (await exists(topic) || !await exists(retries)) return await router.findFor('Read', topic, createsOrigins)
-    const found = await router.findFor('Read', retries, false)
-    return { ...found, bytesMax: found.bytesMax - headerBytes }
-  }))
-  await openTopics(router, all, origins)
+/** Creates or checks the retry and dead-letter topics. It throws INVALID_CONFIG if one serves another purpose. */
+export async function openRetryTopics (router: TopicRouter, all: readonly RetryNames[]): Promise<void> {
+  await openTopics(router, all, await Promise.all(all.map(async names => await originOf(router, names))))
 }
 
-async function openTopics (
-  router: TopicRouter,
-  all: readonly RetryNames[],
-  origins: readonly KnownTopic[]
-): Promise<void> {
+/** The retries of a deleted topic are the only copies and go on, so the retry topic takes the original's place. */
+async function originOf (router: TopicRouter, { topic, retries }: RetryNames): Promise<Origin> {
   const { cluster } = router
-  const topics = all.flatMap((names, i) => wantedTopics(names, origins[i]!))
+  const original = await topicToRead(cluster, topic)
+  const found = original ?? await topicToRead(cluster, retries)
+  if (found === undefined) return undefined
+  const { bytesMax } = await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.sizeLimit(found.name)))
+  return { ...found, bytesMax: original === undefined ? bytesMax - headerBytes : bytesMax }
+}
+
+async function openTopics (router: TopicRouter, all: readonly RetryNames[], origins: readonly Origin[]): Promise<void> {
+  const { cluster } = router
+  const topics = all.flatMap((names, i) => wantedTopics(names, origins[i]))
   const names = topics.map(({ name }) => name)
   const found = await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.existingTopics(names)))
   const existing = new Set(found.map(({ name }) => name))
@@ -98,10 +91,10 @@ async function openTopics (
   for (const topic of topics) if (!existing.has(topic.name)) await openTopic(router, topic)
 }
 
-function wantedTopics (names: RetryNames, origin: KnownTopic): WantedTopic[] {
+function wantedTopics (names: RetryNames, origin: Origin): WantedTopic[] {
   const shared = {
     'ringmq.retry.of': retryOf(names),
-    [bytesSetting]: String(Math.min(origin.bytesMax + headerBytes, bytesMax))
+    ...origin && { [bytesSetting]: String(Math.min(origin.bytesMax + headerBytes, bytesMax)) }
   }
   return [
     { name: names.retries, origin, wanted: { ...shared, 'ringmq.delay': 'true' } },
@@ -137,17 +130,22 @@ async function openTopic (router: TopicRouter, { name, origin, wanted }: WantedT
 async function createTopic (
   router: TopicRouter,
   name: string,
-  { name: from, partitions }: KnownTopic,
+  origin: Origin,
   wanted: Settings
 ): Promise<void> {
-  const settings = (await settingsOf(router, from)).filter(({ name }) => inherited.has(name))
+  const settings = origin ? (await settingsOf(router, origin.name)).filter(({ name }) => inherited.has(name)) : []
   // Deduplication must be off whatever the brokers' default is, because a message that fails again has the same key and
   // value.
   const all = { ...wanted, 'ringmq.dedup': 'off' }
-  await router.cluster.createTopic(name, partitions.length, partitions[0]!.replicas.length, [
-    ...settings,
-    ...Object.entries(all).map(([name, value]) => ({ name, value }))
-  ])
+  await router.cluster.createTopic(
+    name,
+    origin?.partitions.length ?? -1,
+    origin?.partitions[0]!.replicas.length ?? -1,
+    [
+      ...settings,
+      ...Object.entries(all).map(([name, value]) => ({ name, value }))
+    ]
+  )
 }
 
 /** Returns none if the topic has just been deleted. The router can tell that from a broker that is behind. */

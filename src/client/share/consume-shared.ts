@@ -17,7 +17,13 @@ import { RetryAllowance } from './retry-allowance.ts'
 import { type AttemptHandler, ShareAttempts } from './share-attempts.ts'
 import { ShareMember } from './share-member.ts'
 import { noLeader, SharePartitions } from './share-partitions.ts'
-import { type AttemptRules, clusterFollower, prepareGroup, type ShareOptions } from './share-setup.ts'
+import {
+  type AttemptRules,
+  clusterFollower,
+  prepareGroup,
+  prepareOnceCreated,
+  type ShareOptions
+} from './share-setup.ts'
 import { ShareWork } from './share-work.ts'
 import { Permits } from './permits.ts'
 
@@ -32,12 +38,17 @@ const courtesyMs = 5000
 /** Resolves after the stop signal, when the member has left its group. */
 export async function consumeShared (client: OpenClient, options: RunOptions, signals: RunSignals): Promise<void> {
   const { stop } = signals
+  const ended = new AbortController()
   try {
     const prepared = outlastOutage(async () => await prepareGroup(client.router, options), options.onError, stop)
     const rules = await untilAborted(prepared, stop)
+    const until = AbortSignal.any([stop, ended.signal])
+    for (const topic of rules?.missing ?? []) prepareOnceCreated(client.router, options, topic, until)
     if (rules !== undefined) await runOutsideSpans(() => new ShareRun(client, options, rules, signals).run())
   } catch (error) {
     throw withRole(error, 'share-consumer')
+  } finally {
+    ended.abort()
   }
 }
 

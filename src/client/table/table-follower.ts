@@ -11,6 +11,7 @@ import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { Admission } from '../admission.ts'
 import { unlessAborted } from '../arguments.ts'
+import { awaitTopic } from '../cluster/missing-topics.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
 import { isOutage, pauseAfter } from '../consumer/failure-policy.ts'
@@ -150,17 +151,16 @@ export class TableFollower {
 
   async #run (): Promise<never> {
     const { topic, onError } = this.#options
-    let hasFoundTopic = false
     for (let failures = 1;; failures++) {
       try {
+        await unlessAborted(this.#stop, async () => await awaitTopic(this.#router.cluster, topic, onError, this.#stop))
         const start = await unlessAborted(this.#stop, async () => await findStart(this.#router, topic))
-        hasFoundTopic = true
         await this.#follow(start)
       } catch (error) {
         this.#stop.throwIfAborted()
         if (this.#replay !== undefined) failures = 1
         this.#replay = undefined
-        const canReload = hasFoundTopic && error instanceof RingMQError && reloadCodes.has(error.code)
+        const canReload = error instanceof RingMQError && reloadCodes.has(error.code)
         if (!canReload && !isOutage(error)) throw error
         onError(error)
         await pauseAfter(failures, this.#stop)

@@ -37,7 +37,7 @@ export interface TableChange<Key = Buffer, Value = Buffer> {
 
 /** Options of `client.table()`. */
 export interface TableOptions<Key = Buffer, Value = Buffer> extends SerializerOptions<Key, Value> {
-  /** An existing topic with `cleanup.policy=compact`. */
+  /** A topic with `cleanup.policy=compact`. If it is missing, the table tells `onError` and waits for it. */
   readonly topic: string
   /** Synchronous functions that convert the bytes of keys and values. Their return types determine the table's. */
   readonly deserializers?: Deserializers<Key, Value> | undefined
@@ -135,8 +135,8 @@ export class Table<Key = Buffer, Value = Buffer> implements Iterable<[Key, Value
    * Loads the table, and resolves when it has everything that was committed before the load began. It waits for
    * transactions that were open then, and through outages of any length. Later calls wait only during a reload.
    *
-   * @throws RingMQError  UNKNOWN_TOPIC_OR_PARTITION, INVALID_CONFIG if the topic is not compacted, TABLE_FULL, or
-   *   CLOSED if the table or the client begins to close meanwhile
+   * @throws RingMQError  INVALID_CONFIG if the topic is not compacted, TABLE_FULL, or CLOSED if the table or the client
+   *   begins to close meanwhile
    */
   async ready (options: CallOptions = {}): Promise<void> {
     const signal = this.#signalOf(options)

@@ -38,7 +38,7 @@ t.test('50 topics need only a few lookups', async t => {
     const { metadata, ...rest } = await count(client =>
       untilFetching(client.consumer({ group: start, topics, start }).forEach(() => {}))
     )
-    t.same(rest, { configs: 1, offsets: 1 })
+    t.same(rest, { configs: 0, offsets: 1 })
     t.ok(metadata <= 12, `${metadata} Metadata requests from ${start}`)
   }
   const cluster = new Cluster({ brokers: [address], timeoutMs: 60_000 })
@@ -51,7 +51,7 @@ t.test('50 topics need only a few lookups', async t => {
   // That consumer has created the retry topics, and may have committed offsets before it closed.
   await newClient().admin().deleteGroup('retrying').catch(error => t.equal(error.code, 'GROUP_ID_NOT_FOUND'))
   const { metadata, ...rest } = await count(retry)
-  t.same(rest, { configs: 4, offsets: 3 }, 'a group without offsets also finds the starts and ends of its retry topics')
+  t.same(rest, { configs: 3, offsets: 3 }, 'a group without offsets also finds the starts and ends of its retry topics')
   t.ok(metadata <= 15, `${metadata} Metadata requests with retry topics that exist`)
 })
 

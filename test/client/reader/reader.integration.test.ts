@@ -153,7 +153,7 @@ t.test('wrong values are refused in words', async t => {
   ]
   for (const call of calls) await t.rejects(call as () => Promise<void>, { code: 'INVALID_ARGUMENT' }, String(call))
   await t.rejects(client.reader({ topic, partitions: [1] }).position(1), { code: 'INVALID_ARGUMENT' })
-  await t.rejects(take(client.reader({ topic: 'nowhere' }), 1), { code: 'UNKNOWN_TOPIC_OR_PARTITION' })
+  await t.rejects(take(client.reader({ topic: 'nowhere', until: 'end' }), 1), { code: 'UNKNOWN_TOPIC_OR_PARTITION' })
   await client.close()
   await t.rejects(take(client.reader({ topic }), 1), { code: 'CLOSED' })
   t.same(await take(reader, 1), [], 'a reader of a client that was closed')

@@ -165,10 +165,9 @@ t.test('a table that outgrows maxBytes stops, and says so', async t => {
   await t.rejects(loaded(client, 'full', { maxBytes: 1000 }), full)
 })
 
-t.test('a table needs a compacted topic, and creates none', async t => {
+t.test('a table needs a compacted topic', async t => {
   await client.admin().createTopic({ name: 'plain' })
   await t.rejects(loaded(client, 'plain'), { code: 'INVALID_CONFIG', message: /compact, but plain has delete/ })
-  await t.rejects(loaded(client, 'missing'), { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: /no topic missing/ })
   for (const options of [{ maxBytes: 0 }, { maxBytes: '3GiB' }, { onChange: 1 }, { topics: [] }, { topic: '' }]) {
     t.throws(() => watch(client, 'plain', options as never), { code: 'INVALID_ARGUMENT' })
   }

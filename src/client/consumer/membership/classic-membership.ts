@@ -158,7 +158,7 @@ export class ClassicMembership implements Membership {
       sessionMs: sessionTimeoutMs,
       rebalanceMs: rebalanceTimeoutMs
     } = this.#options
-    const topics = this.#subscription.names
+    const { names: topics, changes: { next: outdated } } = this.#subscription
     const joining = connection.request(joinGroup, 7, {
       groupId,
       sessionTimeoutMs,
@@ -205,7 +205,7 @@ export class ClassicMembership implements Membership {
       topics: assigned,
       topicIds: idsOf(await this.#cluster.existingTopics(topicsOf(assigned))),
       watched,
-      isOutdated: () => this.#subscription.names !== topics
+      outdated
     }
   }
 

@@ -23,8 +23,8 @@ export interface Joined {
   readonly topicIds: TopicIds
   /** The topics that the group's leader watches, so it can rejoin and assign new partitions. Unset on other members. */
   readonly watched: Watched | undefined
-  /** Whether the member's patterns select other topics than at the join. */
-  readonly isOutdated: () => boolean
+  /** Aborted when the member wants other topics than at the join. */
+  readonly outdated: AbortSignal
 }
 
 /**
@@ -43,22 +43,23 @@ const shapeOf = (topics: readonly TopicInfo[]): string =>
 export class ClassicSession extends Session {
   readonly generation: Generation
 
-  constructor (cluster: Cluster, options: SessionOptions, { name, topics, topicIds, watched, isOutdated }: Joined) {
+  constructor (cluster: Cluster, options: SessionOptions, { name, topics, topicIds, watched, outdated }: Joined) {
     super(cluster, options)
     this.generation = new Generation(name, this)
     this.generation.assign(partitionsOf(topics), topicIds)
-    this.#beat(isOutdated)
+    this.#beat()
+    if (outdated.aborted) this.rejoin()
+    else outdated.addEventListener('abort', () => this.rejoin(), { signal: this.ended })
     if (watched !== undefined) this.#watch(watched)
   }
 
-  async #beat (isOutdated: () => boolean): Promise<void> {
+  async #beat (): Promise<void> {
     const { group: groupId, generation: generationId, memberId, instanceId = null } = this.generation
     const request = { groupId, generationId, memberId, groupInstanceId: instanceId }
     const { sessionMs, rebalanceMs } = this.options
     const intervalMs = Math.min(Math.min(sessionMs, rebalanceMs) / heartbeatsASession, intervalMsMax)
     let heardAtMs = systemClock.monotonicMs()
     while (await this.#lasts(intervalMs)) {
-      if (isOutdated()) this.rejoin()
       try {
         await this.coordinator.request(
           async connection =>

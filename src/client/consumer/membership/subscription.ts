@@ -3,6 +3,8 @@
  * protocols. A coordinator would match whole names with RE2, which lacks some of JavaScript's syntax, and it would not
  * leave out retry and dead-letter topics.
  *
+ * A named topic that is missing is left out until it exists and is prepared, so the others are read meanwhile.
+ *
  * The setting `ringmq.retry.of` identifies those topics. Without the right to read it, the consumer leaves out names
  * that end in `.dlq`, and those for which a topic with the same stem and the suffix `.retry` exists.
  */
@@ -14,18 +16,23 @@ import {
   retrySuffix
 } from '../../../protocol/domain/dead-letters.ts'
 import type { TopicInfo } from '../../cluster/cluster.ts'
+import { awaitTopic, topicToRead } from '../../cluster/missing-topics.ts'
 import type { TopicRouter } from '../../cluster/topic-router.ts'
 import { retrying } from '../../deadlines.ts'
 import { isDenial } from '../../errors/broker-error.ts'
 import { defaultDeadSuffix } from '../../retries/retry-policy.ts'
 import { sleep } from '../../timers.ts'
 import { warnOnce } from '../../warnings.ts'
+import { pauseAfter } from '../failure-policy.ts'
+import { Changes } from './changes.ts'
 import { matchesAny } from './topic-patterns.ts'
 import { UsableTopics, type UsableTopicsOptions } from './usable-topics.ts'
 
 export interface SubscriptionOptions extends UsableTopicsOptions {
   readonly topics: readonly string[]
   readonly patterns: readonly RegExp[]
+  /** Those of `topics` that the caller has found missing, and so has not prepared. */
+  readonly missing?: readonly string[]
   /**
    * Returns further topics to read, such as retry topics. They are read from their beginning.
    * @param matched  all topics that only the patterns select, and the deleted ones of {@link retriesOf}
@@ -39,9 +46,14 @@ export interface SubscriptionOptions extends UsableTopicsOptions {
 const searchPause = { msMin: 2000, msAPartition: 5, msMax: 30_000 }
 
 export class Subscription {
+  /** Announces that {@link names} has changed. */
+  readonly changes = new Changes()
   readonly #router: TopicRouter
   readonly #options: SubscriptionOptions
   readonly #usable: UsableTopics
+  readonly #missing: Set<string>
+  /** The usable topics that only the patterns select. */
+  #matched: readonly string[] = []
   #names: readonly string[] = []
   /** Whether each topic that matched in the last search holds failed messages, by its id. */
   #holdsFailures = new Map<string, boolean>()
@@ -53,6 +65,7 @@ export class Subscription {
   constructor (router: TopicRouter, options: SubscriptionOptions) {
     this.#router = router
     this.#options = options
+    this.#missing = new Set(options.missing)
     this.#usable = new UsableTopics(router.cluster, {
       onError: options.onError,
       prepare: async names => await options.prepare?.(names.map(this.#originOf))
@@ -73,10 +86,14 @@ export class Subscription {
   /** Finds the topics for the first time, and returns them without their companions. */
   async open (): Promise<TopicInfo[]> {
     const { topics, patterns } = this.#options
-    const named = await Promise.all(topics.map(async name => await this.#router.findFor('Read', name, true)))
+    const named = await Promise.all(topics.map(async name => {
+      const topic = await topicToRead(this.#router.cluster, name)
+      if (topic === undefined) this.#missing.add(name)
+      return this.#missing.has(name) ? [] : topic!
+    }))
     const matched = patterns.length === 0 ? [] : await this.#search()
     await this.#select(matched)
-    const found = [...named, ...matched.filter(({ name }) => !this.#orphans.has(name))]
+    const found = [...named.flat(), ...matched.filter(({ name }) => !this.#orphans.has(name))]
     for (const pattern of patterns) {
       if (found.some(({ name }) => matchesAny([pattern], name))) continue
       warnOnce(`the pattern ${pattern} matches no topic yet; the consumer keeps looking for one`)
@@ -86,9 +103,25 @@ export class Subscription {
 
   /** Looks for new and deleted topics until the signal is aborted. */
   async follow (until: AbortSignal): Promise<void> {
+    for (const name of this.#missing) this.#addOnceCreated(name, until)
     while (this.#options.patterns.length > 0 && !until.aborted) {
       await sleep(this.#pauseMs, until)
       await this.refresh(until)
+    }
+  }
+
+  async #addOnceCreated (name: string, until: AbortSignal): Promise<void> {
+    const { prepare, onError } = this.#options
+    for (let failures = 1; this.#missing.has(name) && !until.aborted; failures++) {
+      try {
+        await awaitTopic(this.#router.cluster, name, onError, until)
+        await prepare?.([name])
+        this.#missing.delete(name)
+        this.#update()
+      } catch (error) {
+        if (!until.aborted) onError(error)
+        await pauseAfter(failures, until)
+      }
     }
   }
 
@@ -101,10 +134,17 @@ export class Subscription {
   }
 
   async #select (matched: readonly TopicInfo[]): Promise<void> {
+    this.#matched = (await this.#usable.among(matched)).map(({ name }) => name).sort()
+    this.#update()
+  }
+
+  #update (): void {
     const { topics, companions } = this.#options
-    const found = (await this.#usable.among(matched)).map(({ name }) => name).sort()
-    const names = [...new Set([...topics, ...found, ...companions?.(found.map(this.#originOf)) ?? []])]
-    if (names.join() !== this.#names.join()) this.#names = names
+    const named = topics.filter(name => !this.#missing.has(name))
+    const names = [...new Set([...named, ...this.#matched, ...companions?.(this.#matched.map(this.#originOf)) ?? []])]
+    if (names.join() === this.#names.join()) return
+    this.#names = names
+    this.changes.announce()
   }
 
   async #search (): Promise<TopicInfo[]> {

@@ -14,7 +14,7 @@ import { RingMQError } from '../../errors/error.ts'
 import { isFinal, isOutage } from '../failure-policy.ts'
 
 export interface UsableTopicsOptions {
-  /** Awaited before the consumer subscribes to topics that only its patterns select. */
+  /** Awaited before the consumer subscribes to topics that only its patterns select, or that were missing. */
   readonly prepare?: (matched: readonly string[]) => Promise<void>
   readonly onError: (error: unknown) => void
 }
