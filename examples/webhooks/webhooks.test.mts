@@ -15,11 +15,11 @@ import { deliver, publish } from './webhooks.mts'
 async function start (...statuses: number[]) {
   const broker = await startBroker({ dataDir: 'memory', port: 0, clock: 'manual' })
   const client = new RingMQ({ brokers: broker.address })
-  const calls: Array<{ id: unknown, time: number }> = []
+  const calls: Array<{ id: unknown, method: unknown, time: number }> = []
   const mails: string[] = []
   const endpoint = createServer((request, response) => {
-    calls.push({ id: request.headers['webhook-id'], time: broker.clock.now })
-    response.writeHead(statuses.shift() ?? 200, { 'retry-after': '3600' }).end()
+    calls.push({ id: request.headers['webhook-id'], method: request.method, time: broker.clock.now })
+    response.writeHead(statuses.shift() ?? 200, { 'retry-after': '3600', location: '/moved' }).end()
   })
   await once(endpoint.listen(0, '127.0.0.1'), 'listening')
   const url = `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}`
@@ -52,6 +52,13 @@ test('events stay in order through a Retry-After of an hour and a failure', asyn
   await app.advanceUntil(() => app.calls.length >= 4)
   assert.deepEqual(app.calls.map(({ id }) => id), ['first', 'first', 'first', 'second'])
   assert.ok(app.calls[1]!.time - app.calls[0]!.time >= 59 * 60_000)
+})
+
+test('a redirect is a failure', async () => {
+  await using app = await start(301)
+  await app.send('first')
+  await app.advanceUntil(() => app.calls.length >= 2)
+  assert.ok(app.calls.every(({ method }) => method === 'POST'))
 })
 
 test('an event that was given up can be replayed', async () => {

@@ -54,6 +54,8 @@ export async function send<Result> (
       },
       body: typeof call.body === 'string' ? call.body : JSON.stringify(call.body),
       cache: 'no-store',
+      // A proxy's redirect could turn a change into a GET, whose success would pass for that of the change.
+      redirect: call.method === 'GET' ? 'follow' : 'error',
       signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...signal ? [signal] : []])
     })
     followClock(response.headers.get('date'))
