@@ -98,6 +98,7 @@ function codeOf (error: unknown): number {
   const { code, canRetry } = error
   if (code === 'INVALID_ARGUMENT') return exitCode.usage
   if (error instanceof ConnectionError) return code === 'TIMEOUT' ? exitCode.timedOut : exitCode.unreachable
+  if (code === 'CLUSTER_CHANGED') return exitCode.unreachable
   if (error instanceof AccessError || isDenial(error)) return exitCode.denied
   if (absent.has(code)) return exitCode.notFound
   if (code === 'CORRUPT_MESSAGE') return exitCode.damaged
@@ -111,7 +112,7 @@ function describeError (error: unknown, place: FailurePlace | undefined): string
   }
   if (place !== undefined && error instanceof BrokerError) return describeRejection(error, place)
   if (place !== undefined && error instanceof ConnectionError) return describeConnection(error, place)
-  if (place !== undefined && error instanceof AccessError) {
+  if (place !== undefined && error instanceof AccessError && error.code !== 'CLUSTER_CHANGED') {
     const text = error.code === 'TLS_REQUIRED' ? `${error.address}: the broker requires TLS` : error.message
     return `${withCaKey(text, place.caKey)}; ${profileAdvice(place)}`
   }

@@ -160,6 +160,7 @@ export function clusterImage (
     ...state.silences.length === 0 ? {} : { silences: state.silences },
     ...state.prefixQuotas && { prefixQuotas: state.prefixQuotas },
     ...state.security.quotas.size > 0 && { hasQuotas: true },
+    ...state.originId !== undefined && { originId: state.originId },
     ...state.lastBackup && { lastBackup: state.lastBackup }
   }
 }

@@ -65,6 +65,7 @@ export function restoredMetadata (
     ...saved.storeNotes && { storeNotes: undefined },
     brokerConfigs: defaults === undefined ? {} : { [allBrokers]: defaults },
     ...Object.keys(restoredRetention).length > 0 && { restoredRetention },
+    originId: saved.originId ?? manifest.clusterId,
     producerIdEnd: saved.producerIdEnd + skippedIds(founders),
     // The saved metadata knows only the backup before this one.
     ...origin === 'cluster' && { lastBackup: { id, createdMs, bytes: bytesOf(manifest) } },

@@ -168,7 +168,7 @@ export class Cluster {
     this.clientId = options.clientId ?? defaultClientId
     this.rack = options.rack
     this.topicAgeMsMax = options.topicAgeMsMax
-    this.#destinations = destinations ?? new Destinations(new BrokerList(options.brokers), this.#probe, this.closed)
+    this.#destinations = destinations ?? new Destinations(new BrokerList(options.brokers))
     this.#list = this.#destinations.list
     this.lookups = new Lookups(this.#list, {
       timeoutMs: this.timeoutMs,
@@ -183,7 +183,7 @@ export class Cluster {
       new ClientSecurity({ ...securityOf(options), reloadTls }, this.#patienceMs ?? this.responseTimeoutMs)
   }
 
-  /** The cluster's id, or null before the first lookup. It changes if another cluster replaces this one. */
+  /** The cluster's id, or null before the first lookup. It changes if a restore replaces this cluster. */
   get id (): string | null {
     return this.#destinations.clusterId
   }

@@ -7,9 +7,7 @@ import type { AnyApi } from '../../protocol/api.ts'
 
 export const misrouting = {
   /** How long a connection to the wrong broker is used before the address is dialled again. */
-  redialMs: 2000,
-  /** The pauses between the searches for a cluster that the client has left. */
-  lookBack: { firstMs: 1000, msMax: 30_000 }
+  redialMs: 2000
 }
 
 type Result =

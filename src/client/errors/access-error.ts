@@ -2,11 +2,11 @@ import { formatAddress, type HostPort } from '../../base/address.ts'
 import { isDenial } from './broker-error.ts'
 import { RingMQError } from './error.ts'
 
-type Code = 'TLS_FAILED' | 'TLS_REQUIRED' | 'SASL_AUTHENTICATION_FAILED' | 'UNSUPPORTED_SASL_MECHANISM'
+type Code = 'TLS_FAILED' | 'TLS_REQUIRED' | 'SASL_AUTHENTICATION_FAILED' | 'UNSUPPORTED_SASL_MECHANISM' | 'CLUSTER_CHANGED'
 
 /**
- * The client and a broker do not accept each other's certificate, credentials or protocol. A retry does not help, and
- * the broker has carried out none of the requests that fail with this error.
+ * The client and a broker do not accept each other's certificate, credentials or protocol, or the broker belongs to an
+ * unrelated cluster. A retry does not help, and the broker has carried out none of the requests that fail with this error.
  */
 export class AccessError extends RingMQError {
   override name = 'AccessError'
@@ -19,5 +19,5 @@ export class AccessError extends RingMQError {
   }
 }
 
-/** Whether the error is a TLS, login or authorization failure, which only an operator can fix. */
+/** Whether the error is an {@link AccessError} or a denial, which only an operator can fix. */
 export const isShutOut = (error: unknown): error is RingMQError => error instanceof AccessError || isDenial(error)

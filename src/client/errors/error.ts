@@ -62,7 +62,7 @@ export type RingMQErrorCode =
  * | `ENDED` | the broker closed the connection |
  * | `GARBLED` | the server at this address does not speak Kafka's protocol |
  * | `MISROUTED` | the address leads to another broker or cluster than it should |
- * | `CLUSTER_CHANGED` | another cluster has replaced the client's; the consumer, reader or table continues there |
+ * | `CLUSTER_CHANGED` | an unrelated cluster has replaced the client's; with `canRetry`, a restore that it follows |
  * | `ECONNREFUSED` and other system codes | the connection failed |
  * | `TLS_FAILED` | the TLS handshake failed, for example because a certificate is not trusted or has expired |
  * | `TLS_REQUIRED` | the broker accepts only TLS, and the option `tls` is not set |

@@ -10,6 +10,8 @@
  * That client also gets a topic's `ringmq.delay.key.partitions` as `keyPartitions`, if it is below the partition count.
  * `idTtlMs` tells it for how long the topic drops messages with a known `ringmq-id`, or 0, without DescribeConfigs.
  * Its `responderId` is the id of the broker that responds, which shows whether an address leads to the right one.
+ * Its `originId` names the first cluster from which restores have led to this one. It is null if there was no restore,
+ * and empty while the broker has not loaded its metadata.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, int64, string, uuid, zeroUuid } from '../schema.ts'
@@ -60,6 +62,7 @@ export const metadata = defineApi({
     clusterAuthorizedOperations: int32().since(8).until(10).or(-0x80000000),
     errorCode: int16().since(13).or(0),
     isInDoubt: bool().since(9).or(false).tagged(10000),
-    responderId: int32().since(9).or(-1).tagged(10001)
+    responderId: int32().since(9).or(-1).tagged(10001),
+    originId: string().since(9).nullable(9).tagged(10002)
   }
 })

@@ -11,32 +11,25 @@ import { serveApis } from '../kit.ts'
 
 const beat = { groupId: 'g', generationId: 1, memberId: 'm' }
 
-/** The client is given the first `givenCount` addresses. Heartbeats are denied once `gate` is open. */
-async function open (t: Test, givenCount = 1) {
-  override(t, misrouting, { redialMs: 0, lookBack: { firstMs: 10, msMax: 10 } })
+/** The client is given the first address. Heartbeats are denied once `gate` is open. */
+async function open (t: Test) {
+  override(t, misrouting, { redialMs: 0 })
   warned.clear()
   const calls = t.capture(process, 'emitWarning', () => {})
   const gate = Promise.withResolvers<void>()
   const views = [1, 2].map(responderId => ({ responderId, clusterId: 'a', isInDoubt: false, isDown: false }))
-  const requestCounts = new Map(views.map(view => [view, 0]))
   const addresses: Array<{ host: string, port: number }> = await Promise.all(views.map(view =>
     serveApis(t, api => {
-      requestCounts.set(view, requestCounts.get(view)! + 1)
       if (view.isDown) return 'end'
       if (api === 'heartbeat') return gate.promise.then(() => ({ errorCode: ErrorCode.NOT_COORDINATOR }))
       return { brokers: addresses.map((address, index) => ({ nodeId: index + 1, ...address })), topics: [], ...view }
     })
   ))
-  const cluster = new Cluster({ brokers: addresses.slice(0, givenCount), timeoutMs: 600_000 })
+  const cluster = new Cluster({ brokers: addresses.slice(0, 1), timeoutMs: 600_000 })
   t.teardown(() => cluster.close())
   await cluster.brokers()
   const set = (id: number, change: object): unknown => Object.assign(views[id - 1]!, change)
-  /** Waits until the client has begun and finished a look at the first address. */
-  const look = async (): Promise<void> => {
-    requestCounts.set(views[0]!, 0)
-    await until(() => requestCounts.get(views[0]!)! > 2)
-  }
-  return { cluster, set, gate, look, warnings: () => calls().map(({ args }) => args[0]) }
+  return { cluster, set, gate, warnings: () => calls().map(({ args }) => args[0]) }
 }
 
 t.test('a connection to the wrong broker is replaced, and finishes its request', async t => {
@@ -103,12 +96,12 @@ t.test("in an outage, a cluster that has only inherited a broker's address is re
   await t.rejects(cluster.to(2), { code: 'MISROUTED' })
 })
 
-for (const change of [{ isDown: true }, { isInDoubt: true }, { clusterId: 'b' }]) {
-  t.test(`the client follows a new cluster if the other broker has ${JSON.stringify(change)}`, async t => {
+for (const change of [{ isDown: true }, { isInDoubt: true }, { clusterId: 'b', originId: 'a' }]) {
+  t.test(`the client follows a restored cluster if the other broker has ${JSON.stringify(change)}`, async t => {
     const { cluster, set, warnings } = await open(t)
     const old = await cluster.to(1)
     set(1, change)
-    set(2, { clusterId: 'b' })
+    set(2, { clusterId: 'b', originId: 'a' })
     await Promise.all([cluster.to(2), cluster.lane('groups').to(2)])
     t.equal(cluster.id, 'b')
     t.equal(old.hasEnded, true)
@@ -116,37 +109,27 @@ for (const change of [{ isDown: true }, { isInDoubt: true }, { clusterId: 'b' }]
   })
 }
 
-/** Cluster a has an outage, in which cluster b takes the second address. */
-async function stray (t: Test, givenCount?: number) {
-  const story = await open(t, givenCount)
-  story.set(1, { isDown: true })
-  story.set(2, { clusterId: 'b' })
-  return { ...story, foreign: await story.cluster.to(2) }
-}
+t.test('an unrelated cluster is refused, until the own one returns', async t => {
+  const { cluster, set } = await open(t)
+  for (const originId of [null, 'other']) {
+    for (const id of [1, 2]) set(id, { clusterId: 'b', originId })
+    await t.rejects(cluster.brokers(), { code: 'CLUSTER_CHANGED', canRetry: false })
+  }
+  for (const id of [1, 2]) set(id, { clusterId: 'a', originId: null })
+  await t.resolves(cluster.brokers())
+})
 
-for (const [givenCount, clusterId] of [[1, 'a'], [2, 'a'], [1, 'recreated']] as const) {
-  t.test(`a client with ${givenCount} addresses leaves the heir of an address for cluster ${clusterId}`, async t => {
-    const { cluster, set, look, foreign, warnings } = await stray(t, givenCount)
-    set(1, { clusterId, isDown: false, isInDoubt: true })
-    await look()
-    t.equal(cluster.id, 'b', 'a lone broker does not suffice')
-    set(1, { isInDoubt: false })
-    await until(() => cluster.id === clusterId)
-    t.equal(foreign.hasEnded, true)
-    t.match(warnings(), [/^cluster b has replaced cluster a/, `cluster ${clusterId} has replaced cluster b`])
-    await t.rejects(cluster.to(2), { code: 'MISROUTED' })
-  })
-}
+t.test('a broker that does not know its origin yet is tried again', async t => {
+  const { cluster, set } = await open(t)
+  for (const id of [1, 2]) set(id, { clusterId: 'b', originId: '' })
+  await t.rejects(cluster.openTo(1), { code: 'MISROUTED', canRetry: true })
+})
 
-t.test('a client stays with a recreated cluster if the former one returns only at an advertised address', async t => {
-  const { cluster, set, look } = await open(t)
-  set(1, { clusterId: 'b' })
-  set(2, { isDown: true })
-  await cluster.openTo(1)
-  set(2, { isDown: false })
-  await look()
-  t.equal(cluster.id, 'b')
-  set(1, { clusterId: 'c' })
-  await look()
-  t.equal(cluster.id, 'b', 'a third cluster does not attract it')
+t.test('the client follows a second restore, and a return to the original', async t => {
+  const { cluster, set } = await open(t)
+  for (const [clusterId, originId] of [['b', 'a'], ['c', 'a'], ['a', null]]) {
+    for (const id of [1, 2]) set(id, { clusterId, originId })
+    await cluster.openTo(1)
+    t.equal(cluster.id, clusterId)
+  }
 })

@@ -4,7 +4,7 @@ import t, { type Test } from 'tap'
 import { type Broker, type BrokerOptions, RingMQ, type RingMQError } from '../../../src/index.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { openBroker, openClient, temporaryFolder } from '../../broker/kit.ts'
-import { append, batchOf, createTopic } from '../../broker/requests.ts'
+import { append, batchOf } from '../../broker/requests.ts'
 import { ringmq } from '../../cli/kit.ts'
 import { until } from '../../support/until.ts'
 import { serve } from '../kit.ts'
@@ -110,29 +110,50 @@ t.test('after a restore, nothing skips the messages that reuse offsets', async t
   await Promise.all(loops)
 })
 
-for (const [kind, fields] of Object.entries({ plain: {}, delayed: { delay: 1 } })) {
-  t.test(`a ${kind} message is no duplicate, although a new cluster has issued its producer id again`, async t => {
-    const site = await openSite(t)
-    await using survivor = site.newClient()
-    await using newcomer = site.newClient()
-    const send = async (client: RingMQ, value: string) => await client.producer().send({ topic, value, ...fields })
-    await createTopic(await openClient(t, await site.start()), topic)
-    await send(survivor, 'lost')
-    site.cut()
-    await createTopic(await openClient(t, await site.start()), topic)
-    site.mend()
-    for (const value of ['a', 'b']) await send(newcomer, value)
-    await send(survivor, 'survivor')
-    await send(newcomer, 'last')
-    const values: string[] = []
-    for await (const { value } of newcomer.reader({ topic })) {
-      if (String(value) === 'last') break
-      values.push(String(value))
-    }
-    t.same(values, ['a', 'b', 'survivor'])
-    t.equal(site.warnings().length, 1)
-  })
-}
+t.test('nothing of a client reaches an unrelated cluster, and all its parts say why', async t => {
+  const site = await openSite(t)
+  await site.start()
+  await using client = site.newClient()
+  const [producer, queue] = [client.producer(), client.jobs()]
+  await client.admin().createTopic({ name: 'prices', config: { 'cleanup.policy': 'compact' } })
+  await producer.send({ topic, value: 'lamp' })
+  const { id } = await producer.send({ topic, value: 'later', delay: '1h' })
+  const jobId = await queue.put('mails', 'anna', { keep: '1h' })
+  const job = (await queue.reserve('mails'))!
+  let seen = 0
+  const see = (): unknown => seen++
+  const optionsOf = (group: string) => ({ group, topics: [topic], onError: () => {} })
+  const table = client.table({ topic: 'prices', onError: () => {} })
+  await table.ready()
+  const loops = [
+    Array.fromAsync(client.reader({ topic, onError: () => {} }), see),
+    client.consumer(optionsOf('classic')).forEach(see),
+    client.consumer({ ...optionsOf('consumer'), groupProtocol: 'consumer' }).forEach(see),
+    client.retryingConsumer(optionsOf('retrying')).forEach(see),
+    client.transactionalConsumer(optionsOf('transactional')).forEach(see),
+    client.shareConsumer(optionsOf('share')).run(see)
+  ]
+  await until(() => seen >= loops.length)
+  const refusal = { code: 'CLUSTER_CHANGED', canRetry: false }
+  const ends = [...loops, queue.waitFor(jobId)].map((loop, index) => t.rejects(loop, refusal, `loop ${index}`))
+  site.cut()
+  const other = await site.start()
+  site.mend()
+  await Promise.all(ends)
+  const calls = [
+    () => producer.send({ topic, value: 'book' }),
+    () => producer.send({ topic: 'new', value: 'book', delay: 1 }),
+    () => producer.transaction(tx => tx.send({ topic, value: 'book' })),
+    () => client.delayedProducer().cancel(id),
+    () => client.admin().deleteRecords(topic, { 0: 1 }),
+    () => table.catchUp(),
+    () => queue.put('mails', 'ben'),
+    () => queue.complete(job),
+    () => queue.cancel(jobId)
+  ]
+  for (const call of calls) await t.rejects(call(), refusal, String(call))
+  t.same((await (await openClient(t, other)).call(apis.metadata, 12, { topics: null })).topics, [])
+})
 
 t.test('a broker tells its id only to the SDK', async t => {
   const raw = await openClient(t, await openBroker(t))

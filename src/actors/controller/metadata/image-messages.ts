@@ -93,6 +93,8 @@ export interface ClusterImage {
   /** Set while any client quota exists. A broker without security loads the code for quotas only then. */
   readonly hasQuotas?: true
   readonly lastBackup?: BackupNote
+  /** Set if the cluster was restored; see `MetadataTables`. */
+  readonly originId?: string
   readonly placement?: PlacementImage
 }
 

@@ -124,6 +124,8 @@ export interface MetadataTables {
   readonly storeNotes?: readonly StoreNote[] | undefined
   /** The retention of the backup, if the cluster was restored from one that has it. */
   readonly restoredRetention?: Retaining | undefined
+  /** The id of the first cluster from which restores have led to this one. Omitted if it was not restored. */
+  readonly originId?: string | undefined
   /** Omitted unless moves are planned or throttled. */
   readonly movePlan?: PackedMovePlan | undefined
   /** Omitted if there are none. */
@@ -179,6 +181,7 @@ export class MetadataState {
   lastBackup: BackupNote | undefined
   storeNotes: readonly StoreNote[] | undefined
   restoredRetention: Retaining | undefined
+  originId: string | undefined
   /** The folders of deleted topics and ended generations, with the date of their first clearing once it is done. */
   endedArchives = new Map<string, number | null>()
   security = new SecurityTables()
@@ -221,6 +224,7 @@ export class MetadataState {
       ...this.lastBackup && { lastBackup: this.lastBackup },
       ...this.storeNotes && { storeNotes: this.storeNotes },
       ...this.restoredRetention && { restoredRetention: this.restoredRetention },
+      ...this.originId !== undefined && { originId: this.originId },
       ...(this.movePlan.hasMoves || this.movePlan.bytesPerSecond > 0) && { movePlan: this.movePlan.pack() },
       ...this.endedArchives.size > 0 && { endedArchives: [...this.endedArchives] },
       ...this.replicatesByDefault && { replicatesByDefault: true },
@@ -263,6 +267,7 @@ export class MetadataState {
     this.lastBackup = tables.lastBackup
     this.storeNotes = tables.storeNotes
     this.restoredRetention = tables.restoredRetention
+    this.originId = tables.originId
     this.endedArchives = new Map(tables.endedArchives)
     this.movePlan = new MovePlan(tables.movePlan)
     this.replicatesByDefault = tables.replicatesByDefault ?? false
@@ -295,6 +300,7 @@ export class MetadataState {
     copy.lastBackup = this.lastBackup
     copy.storeNotes = this.storeNotes
     copy.restoredRetention = this.restoredRetention
+    copy.originId = this.originId
     copy.security = new SecurityTables(this.security)
     return copy
   }

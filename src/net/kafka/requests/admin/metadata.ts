@@ -147,6 +147,7 @@ function describe (exchange: Exchange, request: MetadataRequest, context: Reques
     topics: described,
     isInDoubt: isInDoubt && request.comparesBrokers,
     responderId: request.comparesBrokers ? cluster.self : noNode,
+    originId: !request.comparesBrokers ? null : ready ? cluster.originId ?? null : '',
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? clusterOperations : operationsNotRequested
   }
 }
