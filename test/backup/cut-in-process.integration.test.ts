@@ -65,7 +65,8 @@ t.test('a broker with three threads', async t => {
     t.same(cutter.repeats, [])
 
     await using sdk = new RingMQ({ brokers: broker.address, timeout: 60_000 })
-    cutter.before = step => step === 'confirm' && sdk.admin().addPartitions('scratch', cutter.repeats.length + 2)
+    cutter.before = step =>
+      step === 'confirm' && sdk.admin().addPartitions('scratch', cutter.repeats.length + 2, { force: true })
     await t.rejects(cutter.source.withCut([], namesOf), { message: /^the cut failed 5 times: scratch\/5: created/ })
   })
 

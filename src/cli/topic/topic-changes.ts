@@ -13,6 +13,7 @@ import { reject } from '../terminal/times.ts'
 export interface TopicFlags extends ClientFlags {
   readonly before?: string
   readonly dryRun?: boolean
+  readonly force?: boolean
   readonly ifNotExists?: boolean
 }
 
@@ -22,7 +23,7 @@ export async function addTopicPartitions ({ config, cluster }: Session, flags: T
   const topic = requireTopic(config)
   if (flags.partitions === undefined) throw usageError('no number given; use --partitions N, where N is the new total')
   const { partitions } = config
-  const warning = await addPartitions(cluster, topic, partitions)
+  const warning = await addPartitions(cluster, topic, partitions, flags.force === true)
   printResult(flags, `topic ${topic} has ${plural(partitions, 'partition')} now`, { topic, partitions })
   if (warning !== undefined) printWarning(warning)
 }

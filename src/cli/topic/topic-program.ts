@@ -79,11 +79,9 @@ export function addTopicCommands (program: Command): void {
     ],
     'addTopicPartitions',
     command =>
-      command.option('--partitions <n>', 'the new total number of partitions').addHelpText(
-        'after',
-        '\nMost keys move to another partition, so the order between older and newer messages of a key is lost. ' +
-          'Partitions cannot be removed.'
-      )
+      command.option('--partitions <n>', 'the new total number of partitions')
+        .option('--force', 'accept that moved keys break their order, compaction or deduplication')
+        .addHelpText('after', '\nMost keys move to another partition. Partitions cannot be removed.')
   )
   add(
     'delete-records [topic]',

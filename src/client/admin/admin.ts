@@ -214,19 +214,23 @@ export class Admin {
   }
 
   /**
-   * Adds partitions to a topic. If delayed messages with idempotency keys are waiting, such keys keep their old
-   * partitions, and a warning says how to end that. Other keys move, so it also warns if the topic has deduplication or
-   * compaction.
+   * Adds partitions to a topic, which sends most keys to another partition. Unless you set `force`, it refuses a
+   * compacted or deduplicating topic that has messages, and a topic with unread messages that have keys. That check
+   * needs Read and DescribeConfigs on the topic, and Describe on its groups. If named delayed messages are waiting, such
+   * names keep their old partitions, and a warning says how to end that.
    *
    * @param total  the new number of partitions, including the existing ones
-   *
+   * @throws RingMQError  POLICY_VIOLATION with the reason
    * @example await admin.addPartitions('orders', 6)
    */
-  async addPartitions (name: string, total: number): Promise<void> {
+  async addPartitions (name: string, total: number, options?: { readonly force?: boolean | undefined }): Promise<void> {
     if (!isCount(total)) throw invalidArgument('total', total, 'a whole number above the present one')
+    requireKnownOptions(options, ['force'])
+    const { force = false } = options ?? {}
+    if (typeof force !== 'boolean') throw invalidArgument('force', force, 'true or false')
     await this.#ofTopic(name, async ({ router }) => {
       const { addPartitions } = await import('./topic-admin.ts')
-      const warning = await addPartitions(router.cluster, name, total)
+      const warning = await addPartitions(router.cluster, name, total, force)
       if (warning !== undefined) warnOnce(warning)
     })
   }

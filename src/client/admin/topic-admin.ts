@@ -9,6 +9,7 @@ import { outlastElection } from '../cluster/elections.ts'
 import { unknownMsMax } from '../cluster/topic-router.ts'
 import { beforeDeadline, retrying } from '../deadlines.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
+import { harmOfMovedKeys } from './moved-keys.ts'
 
 /** The client supplies these two texts, because a DeleteRecords response has no error message. */
 const compactedOnly =
@@ -35,14 +36,40 @@ export async function previewDeletion (cluster: Cluster, topic: string): Promise
 
 /**
  * @param total  the new number of partitions, including the existing ones
+ * @param force  whether to accept that keys move
  * @returns the broker's warning, if it has one
+ * @throws BrokerError  POLICY_VIOLATION if moved keys would do harm
  */
-export async function addPartitions (cluster: Cluster, topic: string, total: number): Promise<string | undefined> {
+export async function addPartitions (
+  cluster: Cluster,
+  topic: string,
+  total: number,
+  force: boolean
+): Promise<string | undefined> {
+  if (force) return await requestPartitions(cluster, topic, total, false)
+  // The broker's reasons come first, because force does not help against them.
+  await requestPartitions(cluster, topic, total, true)
+  const harm = await harmOfMovedKeys(cluster, topic).catch((error: unknown) => {
+    if (!isDenial(error)) throw error
+    return `whether that does harm cannot be checked (${error.message}); grant that right`
+  })
+  if (harm === undefined) return await requestPartitions(cluster, topic, total, false)
+  const message = `added partitions would move the keys of topic ${topic}, and ${harm}, ` +
+    'or accept that with force (--force, force: true)'
+  throw new BrokerError(ErrorCode.POLICY_VIOLATION, message)
+}
+
+async function requestPartitions (
+  cluster: Cluster,
+  topic: string,
+  total: number,
+  validateOnly: boolean
+): Promise<string | undefined> {
   return await outlastElection(cluster, async doubt => {
     const { results } = await cluster.requestSlow(createPartitions, 3, {
       topics: [{ name: topic, count: total, assignments: null }],
       timeoutMs: cluster.timeoutMs,
-      validateOnly: false
+      validateOnly
     })
     if (doubt !== undefined && results[0]?.errorCode === ErrorCode.INVALID_PARTITIONS) {
       const [found] = await cluster.topics([topic])

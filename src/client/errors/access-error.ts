@@ -2,7 +2,12 @@ import { formatAddress, type HostPort } from '../../base/address.ts'
 import { isDenial } from './broker-error.ts'
 import { RingMQError } from './error.ts'
 
-type Code = 'TLS_FAILED' | 'TLS_REQUIRED' | 'SASL_AUTHENTICATION_FAILED' | 'UNSUPPORTED_SASL_MECHANISM' | 'CLUSTER_CHANGED'
+type Code =
+  'TLS_FAILED' |
+  'TLS_REQUIRED' |
+  'SASL_AUTHENTICATION_FAILED' |
+  'UNSUPPORTED_SASL_MECHANISM' |
+  'CLUSTER_CHANGED'
 
 /**
  * The client and a broker do not accept each other's certificate, credentials or protocol, or the broker belongs to an

@@ -31,24 +31,8 @@ export const isHashedOtherwise = (topic: Topic, { keyPartitions = 0, partitionCo
   (keyPartitions !== 0 && keyPartitions !== (pinnedPartitions(topic) || topic.partitions.length)) ||
   (partitionCount !== 0 && partitionCount !== topic.partitions.length)
 
-const pinWarning = (topic: string, count: number): string =>
+export const pinWarning = (topic: string, count: number): string =>
   `delayed messages with names may be waiting in topic ${topic}, so ${keyPartitionsSetting}=${count} ` +
   'keeps those names in their old partitions. ' +
   "Kafka's clients and SDKs before 0.4.0 ignore this setting. " +
   `Once no such message waits, remove it: ringmq topic alter ${topic} --set ${keyPartitionsSetting}=`
-
-/**
- * Returns what added partitions break in a topic, or null if its settings show nothing. Ordinary keys cannot be pinned,
- * because every Kafka client hashes them over all partitions.
- */
-export function growthWarning (topic: string, config: Topic['config'], pinned: number): string | null {
-  const moved = 'some keys now select other partitions, so'
-  return [
-    (config['ringmq.dedup'] ?? 'off') !== 'off' &&
-    `${moved} deduplication in topic ${topic} misses the duplicates of messages that were sent before. ` +
-      'A repeated import, for example, is stored twice',
-    config['cleanup.policy']?.includes('compact') === true &&
-    `${moved} compaction in topic ${topic} keeps their old values, and tables may show those`,
-    pinned > 0 && pinWarning(topic, pinned)
-  ].filter(Boolean).join('; ') || null
-}

@@ -142,7 +142,7 @@ async function plant (kafka: Planter, ringmq: Planter): Promise<void> {
   const admin = ringmq.sdk.admin()
   for (const name of ['gone', 'again']) await admin.deleteTopic(name)
   for (const name of ['extra', 'again']) await admin.createTopic({ name })
-  await admin.addPartitions('wider', 2)
+  await admin.addPartitions('wider', 2, { force: true })
   await admin.alterTopic('set', { 'retention.ms': '1h', 'message.timestamp.type': 'LogAppendTime' })
   await admin.deleteRecords('start', { 0: 3 })
   await kafka.send('end', some(1))

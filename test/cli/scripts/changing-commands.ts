@@ -81,7 +81,7 @@ export const rows: readonly Row[] = [
   ),
   ...['topic delete', 'delete-topic'].map(words => row(`${words} old`, 'topic create old')),
   row('topic alter orders --set retention.ms=30d'),
-  row('topic add-partitions old --partitions 3', ...fresh),
+  row('topic add-partitions old --partitions 3 --force', ...fresh),
   row('topic delete-records old --partition 1 --before 2', ...filled),
   row(
     'produce orders a --count 2 --partition 1 --key k --header h=v --timestamp 2026-01-01 --key-hash crc32 --compression gzip --acks all'

@@ -51,9 +51,9 @@ t.test('a deletion that may have taken effect is repeated by id', async t => {
 t.test('partitions that an earlier attempt may have added are no error', async t => {
   const invalid = outcome(ErrorCode.INVALID_PARTITIONS)
   const { admin } = await open(t, [inDoubt, invalid, inDoubt, invalid, refused, invalid])
-  await t.resolves(admin.addPartitions(name, 1))
-  await t.rejects(admin.addPartitions(name, 2), { code: 'INVALID_PARTITIONS' })
-  await t.rejects(admin.addPartitions(name, 1), { code: 'INVALID_PARTITIONS' })
+  await t.resolves(admin.addPartitions(name, 1, { force: true }))
+  await t.rejects(admin.addPartitions(name, 2, { force: true }), { code: 'INVALID_PARTITIONS' })
+  await t.rejects(admin.addPartitions(name, 1, { force: true }), { code: 'INVALID_PARTITIONS' })
 })
 
 t.test('deleteSilence finds nothing only if no earlier attempt can have deleted it', async t => {

@@ -16,7 +16,7 @@ async function recreate (raw: RawClient, partitions = 1): Promise<void> {
 }
 
 async function grow (client: RingMQ, raw: RawClient): Promise<void> {
-  await client.admin().addPartitions('numbers', 2)
+  await client.admin().addPartitions('numbers', 2, { force: true })
   await whenLed(raw, 'numbers')
 }
 

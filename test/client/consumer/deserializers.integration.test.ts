@@ -122,7 +122,7 @@ for (const [kind, start] of Object.entries(kinds)) {
   if (kind === 'share') continue
   t.test(`${kind}: with KIP-848, a partition moves while its message waits`, { timeout: 120_000 }, async t => {
     const { topic, state, options } = await open(down)
-    await client.admin().addPartitions(topic, 2)
+    await client.admin().addPartitions(topic, 2, { force: true })
     await client.producer().sendBatch(numbers(5).map(value => ({ topic, partition: 1, key: 'key', value })))
     const [seen, owners] = [[[], []] as unknown[][], new Set<string>()]
     const join = (name: string): Started => {

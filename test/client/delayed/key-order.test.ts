@@ -1,6 +1,5 @@
-/** A key keeps its partition and its order beside delays, conditions and added partitions, or the SDK warns. */
-import t, { type Test } from 'tap'
-import { warned } from '../../../src/client/warnings.ts'
+/** A key keeps its partition and its order beside delays and conditions. */
+import t from 'tap'
 import { RingMQ, startBroker } from '../../../src/index.ts'
 
 const broker = await startBroker({ dataDir: 'memory', port: 0, clock: 'manual' })
@@ -14,15 +13,6 @@ const [admin, producer] = [client.admin(), client.producer()]
 async function valuesIn (topic: string): Promise<string[]> {
   const { messages } = await client.reader({ topic }).fetch({ partition: 0, offset: 0 })
   return messages.map(({ value }) => String(value))
-}
-
-function watchWarnings (t: Test): (call: () => Promise<unknown>) => Promise<string> {
-  const warnings = t.capture(process, 'emitWarning')
-  return async call => {
-    warned.clear()
-    await call()
-    return warnings().map(({ args }) => args[0]).join('\n')
-  }
 }
 
 t.test('the key chooses the partition, whatever names a delayed message has', async t => {
@@ -63,21 +53,6 @@ t.test('a delayed cancel or release is refused if its target waits under another
   const sent = await producer.sendBatch([{ ...message, cancel: 'tip' }, message])
   const [first, second] = sent.map(({ id }) => Number(id!.split('-')[2]))
   t.ok(first! < second!, 'the search does not reorder sends')
-})
-
-t.test('adding partitions warns where a topic relies on the partitions of its keys', async t => {
-  const warningOf = watchWarnings(t)
-  const cases = [
-    [{}, /^$/],
-    [{ 'ringmq.dedup': 'off' }, /^$/],
-    [{ 'ringmq.dedup': 'id' }, /misses the duplicates/],
-    [{ 'ringmq.dedup': 'content' }, /misses the duplicates/],
-    [{ 'cleanup.policy': 'compact' }, /keeps their old values/]
-  ] as const
-  for (const [index, [config, warning]] of cases.entries()) {
-    await admin.createTopic({ name: `grown-${index}`, partitions: 1, config })
-    t.match(await warningOf(() => admin.addPartitions(`grown-${index}`, 2)), warning)
-  }
 })
 
 t.test('a message without delay keeps its place in a transaction', async t => {

@@ -37,11 +37,14 @@ t.test('duplicates, replace, release and cancel find their messages, whoever add
   await kafka.disconnect()
   const warning = /partitions=2 .* ignore this setting.* ringmq topic alter orders --set ringmq.delay.key.partitions=$/m
   const warnings = t.capture(process, 'emitWarning')
-  await admin.addPartitions(topic, 4)
+  await admin.addPartitions(topic, 4, { force: true })
   t.match(warnings(), [{ args: [warning, 'RingMQWarning'] }], 'the pin stays after AlterConfigs and further growth')
-  t.match(await runHere(t, ['topic', 'add-partitions', topic, '--partitions', '5', '--broker', broker.address]), {
-    stderr: warning
-  })
+  t.match(
+    await runHere(t, ['topic', 'add-partitions', '--force', topic, '--partitions', '5', '--broker', broker.address]),
+    {
+      stderr: warning
+    }
+  )
 
   const client = connect(t, broker)
   for (const partitioner of ['key', 'round-robin', 'random', () => 4] as const) {
@@ -71,7 +74,7 @@ t.test('without waiting keys nothing is pinned, and clients with the old metadat
   await sendEach(sender, topic, key => ({ key }))
   await asker.delayedProducer().setSchedule('name', { topic, value: '' }, { every: '300d' })
   await queryEach(asker, topic)
-  await admin.addPartitions(topic, 5)
+  await admin.addPartitions(topic, 5, { force: true })
   t.equal(await pinOf(topic), undefined)
   const [sends, value] = [[sendEach(sender, topic, () => ({ partition: 1 }))], Buffer.alloc(2)]
   for (const revision of numbers(30, 10)) {
@@ -110,7 +113,7 @@ t.test('a waiting cancel, and a key in an open transaction, pin too', async t =>
   await producer.send({ topic: 'cancel', value: '', delay: '1h', cancel: 'later' })
   await producer.transaction(async tx => {
     await tx.send({ topic: 'open', value: '', delay: '1h', headers: { 'ringmq-delay-id': 'id' } })
-    for (const name of ['cancel', 'open']) await admin.addPartitions(name, 2)
+    for (const name of ['cancel', 'open']) await admin.addPartitions(name, 2, { force: true })
   })
   t.strictSame([await pinOf('cancel'), await pinOf('open')], ['1', '1'])
 })
@@ -138,7 +141,7 @@ t.test('leaders on other brokers are asked, and one that is down may have keys',
   const client = connect(t, brokers.running.get(0)!)
   const admin = client.admin()
   const grow = async (topic: string): Promise<string | undefined> => {
-    await admin.addPartitions(topic, 4)
+    await admin.addPartitions(topic, 4, { force: true })
     await until(async () => (await admin.listTopics()).find(({ name }) => name === topic)!.partitions === 4)
     return await pinOf(topic, admin)
   }
@@ -159,6 +162,7 @@ t.test('leaders on other brokers are asked, and one that is down may have keys',
   const { stderr } = await runHere(t, [
     'topic',
     'add-partitions',
+    '--force',
     'down',
     '--partitions',
     '4',

@@ -141,7 +141,7 @@ t.test('a producer with outdated metadata cannot leave a second message under a 
     const [stale, staleInTransaction] = [connect(t, broker).producer(), connect(t, broker).producer()]
     for (const by of [stale, staleInTransaction]) await sendEach(topic, () => ({}), by)
     if (isPinned) await producer.send({ topic, key: '0', value: '', delay: '1h', delayName: 'remind-0' })
-    await admin.addPartitions(topic, 12)
+    await admin.addPartitions(topic, 12, { force: true })
     const fresh = connect(t, broker).producer()
     const replacement = (key: string) => ({ ...named(topic, key), key, value: '', delay: '1h', replace: true } as const)
     for (const by of [fresh, stale, fresh]) await sendEach(topic, replacement, by)
@@ -228,7 +228,7 @@ t.test('replace says whether it has replaced, and everything follows added parti
     sendEach(topic, key => ({ delay: '1h', delayName: `remind-${key}`, replace: true }), by)
   t.strictSame(matches(await debounce(producer)), all(false))
   t.capture(process, 'emitWarning')
-  await admin.addPartitions(topic, 7)
+  await admin.addPartitions(topic, 7, { force: true })
   t.equal((await admin.getTopicInfo(topic)).config[keyPartitionsSetting], '2')
   const fresh = connect(t, broker).producer()
   t.strictSame([matches(await debounce(fresh)), await pendingIn(topic)], [all(true), keys.length])
@@ -237,7 +237,7 @@ t.test('replace says whether it has replaced, and everything follows added parti
 
   const stale = connect(t, broker)
   await stale.delayedProducer().queryNamed(named(topic, '0'))
-  await admin.addPartitions(topic, 20)
+  await admin.addPartitions(topic, 20, { force: true })
   const last = connect(t, broker).producer()
   await last.send({ topic, partition: 19, value: '', delay: '1h', delayName: 'last' })
   t.match(await stale.delayedProducer().queryNamed({ topic, delayName: 'last' }), { state: 'waiting', partition: 19 })

@@ -72,7 +72,7 @@ t.test('delayed and half messages go to the partition that they name', async t =
   }
   await t.rejects(delayed.produceDelayed({ topic, partition: 4, value: 'x' }, '1h'), rejection)
   await t.rejects(delayed.produceDelayed({ topic, partition: -1, value: 'x' }, '1h'), { code: 'INVALID_ARGUMENT' })
-  await client.admin().addPartitions(topic, 5)
+  await client.admin().addPartitions(topic, 5, { force: true })
   t.equal(await partitionOf((await delayed.produceDelayed({ topic, partition: 4, value: 'x' }, '1h')).id), 4)
 })
 
@@ -198,7 +198,7 @@ t.test('errors name their topic and hide passwords; settings and options take un
   })
   await t.rejects(admin.getTopicInfo('missing'), { message: /missing/ })
   await t.rejects(admin.deleteTopic('missing'), { message: /missing/ })
-  await t.rejects(admin.addPartitions(topic, 1), { message: /numbers/ })
+  await t.rejects(admin.addPartitions(topic, 1, { force: true }), { message: /numbers/ })
   t.throws(() => new RingMQ({ brokers: 'kafka://user:s3,cret@host:9092' }), {
     message: /"kafka:\/\/\*\*\*@host:9092"/
   })

@@ -26,7 +26,7 @@ t.test('each loop ends where the partitions ended when it began', async t => {
   await send('b', 2)
   for await (const { value, partition } of reader) await send(String(value).toUpperCase(), partition)
   t.equal(await all(reader), 'AB')
-  await admin.addPartitions(topic, 4)
+  await admin.addPartitions(topic, 4, { force: true })
   await send('c', 3)
   t.equal(await all(reader), 'c')
   await reader.seek('earliest', 0)

@@ -137,7 +137,7 @@ t.test('after partitions are added', async t => {
   await createCompacted(client, 'grown')
   await write(client, 'grown', { [kept]: 'old', [moved]: 'old' })
   const { table } = await loaded(client, 'grown')
-  await client.admin().addPartitions('grown', 2)
+  await client.admin().addPartitions('grown', 2, { force: true })
   await client.producer().send({ topic: 'grown', partition: 1, key: moved, value: 'new', timestamp: Date.now() + 1 })
   await table.catchUp()
   await table.set(kept, 'new')

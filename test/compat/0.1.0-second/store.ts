@@ -212,7 +212,7 @@ export class Store {
     const topic = await this.#topic('events', {}, 2)
     const messages = [...'abcdefgh'].map(messageGroup => ({ messageGroup, value: 'created' }))
     const sent = await sdk.orderedProducer().sendOrderedMessages(topic, messages)
-    await sdk.admin().addPartitions(topic, 4)
+    await sdk.admin().addPartitions(topic, 4, { force: true })
     return Object.fromEntries(messages.map(({ messageGroup }, index) => [messageGroup, sent[index]!.partition]))
   }
 

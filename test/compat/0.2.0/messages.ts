@@ -65,7 +65,7 @@ async function storeReleasedSlots (clients: Clients, prefix: Prefix): Promise<vo
   const [{ sdk }, topic] = [clients, await createTopic(clients, `${prefix}-released`)]
   const sent = await sdk.orderedProducer().sendOrderedMessages(topic, groups)
   await commit(clients.raw, topic, { topic, partition: 0 }, Math.max(...sent.map(({ offset }) => offset)) + 1)
-  await sdk.admin().addPartitions(topic, 2)
+  await sdk.admin().addPartitions(topic, 2, { force: true })
   await sdk.admin().releaseSlots(topic, { deleteMessages: true, oldProducersStopped: true })
 }
 

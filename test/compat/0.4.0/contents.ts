@@ -24,7 +24,7 @@ async function storePinnedKeys (clients: Clients, prefix: Prefix): Promise<void>
   const topic = await createTopic(clients, `${prefix}-pinned`)
   const name = 'queryNamed' in clients.sdk.delayedProducer() ? 'delayName' : 'idempotencyKey'
   await clients.sdk.producer().sendBatch(reminders.map(value => ({ topic, value, [name]: value, delay: '1d' })))
-  await clients.sdk.admin().addPartitions(topic, 3)
+  await clients.sdk.admin().addPartitions(topic, 3, { force: true })
 }
 
 async function storeLongPattern (clients: Clients, prefix: Prefix): Promise<number> {

@@ -29,7 +29,7 @@ export async function storeForwarded (clients: Clients, prefix: Prefix): Promise
   const producer = sdk.producer()
   for (const name of ['kept', 'cancelled']) await producer.send(reminder(topic, name))
   await sdk.admin().alterTopic(topic, { 'ringmq.delay.key.partitions': '1' })
-  await sdk.admin().addPartitions(topic, 2)
+  await sdk.admin().addPartitions(topic, 2, { force: true })
   await producer.send({ topic, partition: 1, key: 'anna', value: null, headers: { 'ringmq-delay-cancel': 'cancelled' } })
   if (await waitingIn(clients, topic) < 2) throw new Error('the release has forwarded the cancellation')
 }

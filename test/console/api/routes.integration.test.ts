@@ -650,17 +650,6 @@ t.test('simultaneous kicks leave delayed jobs alone', async t => {
   t.has(await ok('GET /tubes/twice'), { ready: 1, delayed: 1, buried: 0 })
 })
 
-t.test('adding partitions warns of deduplication in a header, and keeps its status', async t => {
-  await ok('POST /topics', { name: 'imports', partitions: 1 })
-  const grow = async (total: number) => {
-    const { status, headers } = await api('POST /topics/imports/partitions', { total })
-    return [status, headers['ringmq-warning']]
-  }
-  t.strictSame(await grow(2), [204, undefined])
-  await ok('PATCH /topics/imports/settings', { 'ringmq.dedup': 'id' })
-  t.match(await grow(3), [204, /deduplication in topic imports misses the duplicates/])
-})
-
 t.test('a cluster-wide default shows in the list of defaults, in topics and in brokers', async t => {
   await ok('POST /topics', { name: 'inherits', settings: { 'segment.ms': '1d' } })
   await ok('PATCH /cluster/defaults', { 'retention.ms': '30d' })

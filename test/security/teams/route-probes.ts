@@ -41,7 +41,7 @@ const details: Readonly<Record<string, Details>> = {
   'DELETE /topics/:topic': { spoils: true },
   'PATCH /topics/:topic/settings': { body: { 'retention.ms': '3650d' } },
   'PATCH /cluster/defaults': { body: { 'segment.jitter.ms': '1' } },
-  'POST /topics/:topic/partitions': { spoils: true, body: { total: 3 } },
+  'POST /topics/:topic/partitions': { spoils: true, body: { total: 3, force: true } },
   'POST /topics/:topic/truncate': { body: { below: 'end' } },
   'POST /topics/:topic/release-slots': { spoils: true, owner: 'cluster', body: { deleteMessages: true } },
   'POST /groups/:group/read': { ...work, body: { topic: blue } },

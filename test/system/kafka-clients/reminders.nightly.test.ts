@@ -54,7 +54,7 @@ t.test('the SDK reports exactly the cancellations that have come too late', asyn
     (key, index) =>
       client.producer().send({ topic, key, value: 'remind', delayName: key, delay: index * 7919 % 60_000 })
   )
-  await client.admin().addPartitions(topic, 12)
+  await client.admin().addPartitions(topic, 12, { force: true })
   await using fresh = new RingMQ({ brokers: cluster.addresses, timeout: '2m' })
   const [sent] = await Promise.all([
     inChunks(
@@ -88,7 +88,7 @@ t.test("Java's cancellations by header reach the old partitions", async t => {
     keys.map(key => ({ key, value: 'remind', headers: [['ringmq-delay-id', key], ['ringmq-deliver-at', `${dueMs}`]] })),
     { idempotent: true }
   )
-  await client.admin().addPartitions(topic, 12)
+  await client.admin().addPartitions(topic, 12, { force: true })
   await Promise.all([
     java.produce(target, paid.map(key => ({ key, value: null, headers: [['ringmq-delay-cancel', key]] })), {
       idempotent: true

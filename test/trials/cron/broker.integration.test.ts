@@ -83,7 +83,7 @@ t.test('added partitions and deduplication change nothing', async t => {
   await admin.createTopic({ name: 'beats', config: { 'ringmq.dedup': 'content' } })
   const message = { topic: 'beats', key: 'd', value: 'same' }
   await delayed.setSchedule('beat', message, { every: '20s' })
-  await admin.addPartitions('beats', 4)
+  await admin.addPartitions('beats', 4, { force: true })
   await delayed.setSchedule('beat', message, { every: '20s' })
   await delayed.setSchedule('other', { ...message, partition: 3 }, { cron: '@daily' })
   t.same((await delayed.listSchedules()).map(({ name, partition }) => [name, partition]), [['beat', 0], ['other', 3]])

@@ -109,6 +109,6 @@ async function changeTopics ({ rig, kafka: { client, addresses } }: Move, run: n
   if (run % 4 === 0) {
     await admin.deleteTopic(name)
     await rig.eventually(async () => await admin.createTopic({ name, partitions: 1, replicas: addresses.length }))
-  } else await admin.addPartitions(name, 1 + run % 4)
+  } else await admin.addPartitions(name, 1 + run % 4, { force: true })
   await rig.eventually(async () => await client.producer().send({ topic: name, partition: 0, value: `run ${run}` }))
 }

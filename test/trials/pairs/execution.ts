@@ -128,7 +128,7 @@ export class Execution {
         return await host.sleep(step.ms)
       case 'grow':
         topic?.sizes.push(topic.sizes.at(-1)! + 1)
-        return topic && await admin.addPartitions(topic.name, topic.sizes.at(-1)!)
+        return topic && await admin.addPartitions(topic.name, topic.sizes.at(-1)!, { force: true })
       case 'delete':
         if (topic === undefined) return
         topic.endedMs = host.nowMs

@@ -6,7 +6,7 @@ import { isThrottledReplicas } from '../../../config/replication-rates.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { NodeId, TopicId } from '../../../base/ids.ts'
 import { internalTopic, isInternal } from '../../../protocol/domain/internal-topics.ts'
-import { growthWarning, keyPartitionsSetting, pinnedPartitions } from '../../../protocol/domain/key-partitions.ts'
+import { keyPartitionsSetting, pinnedPartitions, pinWarning } from '../../../protocol/domain/key-partitions.ts'
 import { newLevel } from '../../../protocol/domain/versions.ts'
 import { uuidHex } from '../../../base/prng.ts'
 import { topicNameProblem } from '../../../config/topic-config.ts'
@@ -27,7 +27,6 @@ import type {
 } from '../messages.ts'
 import type { Members, MetadataRecord, TopicCreated } from '../metadata/record.ts'
 import { targetOf, type MetadataState } from '../metadata/state.ts'
-import { withInherited } from '../../../config/cluster-defaults.ts'
 import { switchProblem } from './tiering-decisions.ts'
 import { retrySourceKey } from '../../../protocol/domain/dead-letters.ts'
 
@@ -131,7 +130,7 @@ export function decideCreatePartitions (
       records.push({ kind: 'topic-config-changed', id: before.id, config })
     }
     records.push(decided)
-    const warning = growthWarning(topic.name, withInherited(before.config, context.state), pinned)
+    const warning = pinned > 0 ? pinWarning(topic.name, pinned) : null
     return { name: topic.name, errorCode: ErrorCode.NONE, errorMessage: warning }
   })
   return { records, results }

@@ -87,7 +87,7 @@ export const topicRoutes = [
   }),
 
   route(schemas.addPartitions, async ({ cluster }, { params, body, warnings }) => {
-    const warning = await addPartitions(cluster, params.topic, body.total)
+    const warning = await addPartitions(cluster, params.topic, body.total, body.force)
     if (warning !== undefined) warnings.push(warning)
   }),
 

@@ -177,12 +177,15 @@ export const addPartitions = endpoint({
   method: 'POST',
   path: '/topics/:topic/partitions',
   summary: 'Add partitions to a topic',
-  description:
-    'Some keys then select other partitions. If that affects deduplication, compaction or delayed messages, ' +
-    'the response says so in the header `RingMQ-Warning`.',
+  description: 'Most keys then select other partitions. Without `force`, that is refused for a compacted or ' +
+    'deduplicating topic with messages, and while messages with keys are unread. That check needs Read and ' +
+    'DescribeConfigs on the topic, and Describe on its groups.',
   right: 'Alter on the topic',
   params: ofTopic,
-  body: v.strictObject({ total: doc(int32(1), 'The new number of partitions, including the existing ones.') })
+  body: v.strictObject({
+    total: doc(int32(1), 'The new number of partitions, including the existing ones.'),
+    force: flag('Accepts that moved keys break their order, compaction or deduplication.')
+  })
 })
 
 export const truncateTopic = endpoint({

@@ -54,6 +54,10 @@ const breaks: Readonly<Record<string, Break>> = {
     step: '`--security off` to stay open',
     edits: { 'ringmq broker --': 'ringmq broker --security off --' }
   },
+  'docs/guides/topics.md': {
+    step: 'give `--force` or `force: true`',
+    edits: { 'orders --partitions 6': 'orders --partitions 6 --force' }
+  },
   'docs/security/clients.md': {
     step: '`--disconnect` or `--keep-connections`',
     edits: { '--password-file new.password': '--password-file new.password --keep-connections' }

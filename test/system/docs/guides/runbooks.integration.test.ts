@@ -55,7 +55,7 @@ t.test('disasters', needs('jq'), async t => {
         $ damage unlucky backups`,
       'Recovering a deleted topic': '$ ringmq topic delete orders\n…',
       'A producer has created the topic again': `
-        $ ringmq topic add-partitions orders --partitions 2 && ID=$(ringmq backup create --store backups --json | jq -r .id)
+        $ ringmq topic add-partitions orders --partitions 2 --force && ID=$(ringmq backup create --store backups --json | jq -r .id)
         …
         $ ringmq topic delete orders && ringmq produce orders shipped
         …`

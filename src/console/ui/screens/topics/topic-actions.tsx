@@ -139,14 +139,19 @@ export function AddPartitions ({ topic }: { topic: TopicDetails }): VNode {
     title={`Add partitions to ${name}`}
     submit='Add'
     needs={onTopic('Alter', name)}
-    call={({ total }) => api('POST /topics/:topic/partitions', { topic: name, body: { total: Number(total) } })}
+    call={({ total, force }) =>
+      api('POST /topics/:topic/partitions', {
+        topic: name,
+        body: { total: Number(total), force: force !== undefined }
+      })}
     done={(_result, { total }) => `The topic now has ${total} partitions.`}>
     <Input name='total' label='New number of partitions' type='number' min={length + 1} initial={length + 1} required />
     <Notice tone='info'>
       The topic has{' '}
       {plural(length, 'partition')}, and the number can never shrink. New messages of a key may go to another partition
-      than the old ones, which deduplication and compaction then miss.
+      than the old ones.
     </Notice>
+    <Checkbox name='force' label='Force it, even if moved keys break their order, compaction or deduplication' />
   </Action>
 }
 
