@@ -50,15 +50,15 @@ async function reserved (tube: string, query = ''): Promise<{ id: number, token:
 t.test('calls of the SDK', async t => {
   const idle = { 'compression.gzip.level': '5' }
   const cases: Array<[RegExp, () => unknown]> = [
-    [/^deleteGroup has found no group raeders/, () => admin.deleteGroup('raeders')],
     [/compression.gzip.level is accepted, but has no effect/, () => admin.createTopic({ name: 'idle', config: idle })],
     [/compression.gzip.level is accepted/, () => admin.alterTopic('plain', idle)],
     [/compression.gzip.level is accepted/, () => admin.alterTopicDefaults(idle)],
-    [/no setting retention.mss to reset/, () => admin.alterTopic('plain', { 'retention.mss': null })],
-    [/interval.ms is accepted/, () => admin.alterGroup('readers', { 'consumer.assignment.interval.ms': '1' })],
-    [/^throttle has no effect without execute/, () => admin.rebalance({ throttle: '1MB' })]
+    [/interval.ms is accepted/, () => admin.alterGroup('readers', { 'consumer.assignment.interval.ms': '1' })]
   ]
   for (const [warning, call] of cases) t.match(await warningsOf(t, call), [warning], String(call))
+  await t.rejects(admin.deleteGroup('raeders'), { code: 'GROUP_ID_NOT_FOUND' })
+  await t.rejects(admin.alterTopic('plain', { 'retention.mss': null }), { code: 'INVALID_CONFIG' })
+  await t.rejects(admin.rebalance({ throttle: '1MB' }), { code: 'INVALID_ARGUMENT' })
   const effective = async (): Promise<void> => {
     await admin.alterTopic('plain', { 'retention.ms': '30d', 'compression.gzip.level': null })
     await admin.resetOffsets('brief', { topic: 'plain', to: 'earliest' })
@@ -103,7 +103,6 @@ t.test('flags and settings of commands', async t => {
   const cases: Array<[string, RegExp]> = [
     ['topic create doomed --set segment.jitter.ms=1s', /segment.jitter.ms is accepted, but has no effect/],
     ['topic create doomed --partitions 3 --if-not-exists', /--partitions was not applied; .* keeps 1 partition\n/],
-    ['topic alter doomed --set retention.mss=', /no setting retention.mss to reset/],
     ['topic delete doomed --partition 0', /--partition is ignored by this command/],
     ['cluster defaults --set log.roll.jitter.ms=1s', /log.roll.jitter.ms is accepted/],
     ['group alter readers --set ringmq.share.order=key', /ringmq.share.order has no effect in a consumer group/],
@@ -128,7 +127,6 @@ t.test('routes of the HTTP API', async t => {
   const offsets = [{ topic: 'plain', partition: 0, offset: 0 }]
   const cases: Array<[Parameters<typeof api>, RegExp | undefined]> = [
     [['POST /topics', { name: 'web', settings: idle }], /^the setting segment.jitter.ms is accepted/],
-    [['PATCH /topics/web/settings', { 'zürich\n': null }], /^RingMQ has no setting z\?rich\? to reset$/],
     [['PATCH /cluster/defaults', idle], /segment.jitter.ms is accepted/],
     [['PATCH /groups/readers/settings', { 'share.assignment.interval.ms': '1' }], /interval.ms is accepted/],
     [['POST /tubes/routes/reserve', { wait: '1s' }], /^the body is ignored/],

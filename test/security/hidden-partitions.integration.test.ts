@@ -42,6 +42,7 @@ t.test('plans and the placement count the partitions that they leave out', async
   t.same((await okOf(apiAs('whole'))('GET /cluster/placement')).incomplete, [])
   const admin = stage.connect(t, folder.login('partial', sharedPassword)).admin()
   t.has(await admin.getPlacement(), { hiddenPartitions, unreplicatedTopics: ['shown'] })
+  await t.rejects(admin.rebalance({ execute: true }), { code: 'TOPIC_AUTHORIZATION_FAILED', message: warning })
   t.equal((await stage.admin.rebalance()).hiddenPartitions, undefined)
   t.match(await run(t, 'partial', 'cluster status'), { code: 0, stdout: warning })
   for (const command of ['rebalance', `drain --id ${id} --dry-run`, `add --id ${id} --dry-run`]) {

@@ -2,6 +2,7 @@
 import { copyArgument } from '../../base/copy-argument.ts'
 import { isUint8Array } from '../../base/host/realms.ts'
 import type { Silence } from '../../protocol/domain/alert.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { fewestReplicas } from '../../protocol/domain/placement/risks.ts'
 import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import { groupChangeWarnings, topicChangeWarnings } from './settings-without-effect.ts'
@@ -20,7 +21,7 @@ import { BrokerError, ignoreDenial, withLaterRetry } from '../errors/broker-erro
 import { ConnectionError } from '../errors/connection-error.ts'
 import { isRetriable, retrying } from '../deadlines.ts'
 import { refuseUnit } from '../durations.ts'
-import { invalidArgument } from '../errors/error.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { Acl, AclFilter } from './acls.ts'
 import type { BlockedKey } from './blocked-keys.ts'
 import type { Group, GroupOffset, GroupSummary, OffsetExpiry } from './group-admin.ts'
@@ -479,11 +480,14 @@ export class Admin {
     )
   }
 
-  /** Deletes a group and its committed offsets. The group must have no members. A missing one causes a warning. */
+  /**
+   * Deletes a group and its committed offsets.
+   * @throws RingMQError  NON_EMPTY_GROUP if it has members, or GROUP_ID_NOT_FOUND
+   */
   async deleteGroup (group: string): Promise<void> {
     await this.#run(async ({ router }) => {
       const wasFound = await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).delete(group)
-      if (!wasFound) warnOnce(`deleteGroup has found no group ${group}`, 'deleteGroup')
+      if (!wasFound) throw new BrokerError(ErrorCode.GROUP_ID_NOT_FOUND, `there is no group ${group}`)
     })
   }
 
@@ -616,14 +620,12 @@ export class Admin {
    */
   async rebalance (options: RebalanceOptions = {}): Promise<RebalancePlan> {
     options = copyArgument(options)
-    return await this.#run(async ({ router }) => {
-      const { hiddenText, rebalance } = await import('./rebalancer.ts')
-      const plan = await rebalance(router.cluster, options)
-      if (plan.hiddenPartitions !== undefined) warnOnce(hiddenText('the plan', plan.hiddenPartitions))
-      if (plan.ignoredThrottle !== undefined) warnOnce(plan.ignoredThrottle)
-      if (options.throttle !== undefined && options.execute !== true) warnOnce('throttle has no effect without execute')
-      return plan
-    })
+    if (options?.throttle !== undefined && options.execute === undefined) {
+      throw new RingMQError('INVALID_ARGUMENT', 'throttle needs execute: true, or execute: false to see only the plan')
+    }
+    return await this.#run(async ({ router }) =>
+      await (await import('./rebalancer.ts')).rebalance(router.cluster, options)
+    )
   }
 
   /** Ends a rebalance and takes back its running moves. Returns the number of moves that were left. */

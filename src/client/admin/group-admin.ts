@@ -237,14 +237,19 @@ export class GroupAdmin {
   }
 
   /**
-   * Deletes a group, and returns whether it has found one.
+   * Deletes a group, and returns whether it has found one, or an earlier attempt may have deleted it.
    * @throws BrokerError  NON_EMPTY_GROUP if the group has members
    */
   async delete (id: string): Promise<boolean> {
+    let mayHaveDeleted = false
     return await this.#requestCoordinator(id, 'Delete', async connection => {
+      const isRepeat = mayHaveDeleted
+      mayHaveDeleted = true
       const { errorCode } = only((await connection.request(deleteGroups, 2, { groupNames: [id] })).results)
+      // A coordinator that is replaced may have stored the deletion, unlike one that is still loading.
+      if (errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) mayHaveDeleted = isRepeat
       if (errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) check(errorCode, null, { group: ['Delete', id] })
-      return errorCode === ErrorCode.NONE
+      return errorCode === ErrorCode.NONE || isRepeat
     })
   }
 

@@ -63,7 +63,7 @@ async function unreadKeys (
 async function readersOf (cluster: Cluster, name: string) {
   const admin = new GroupAdmin(cluster)
   return await askEach(await admin.list(), groupsAtOnce, async ({ id, type }) => {
-    const positions = positionsOf(await admin.find(id) ?? {}, await admin.offsets(id, type))
+    const positions = positionsOf({ members: (await admin.find(id))?.members }, await admin.offsets(id, type))
       .filter(({ topic }) => topic === name)
     const offsets = new Map(positions.map(({ partition, committed }) => [partition, committed]))
     return offsets.size === 0 ? [] : [{ id, offsets }]

@@ -1,6 +1,6 @@
 /** Finds the changes of settings that brokers accept, as Kafka's do, although nothing follows from them. */
 import { groupSettingDefinitions } from '../../protocol/domain/group-settings.ts'
-import { retryOwnerKey, shortened, topicSetting, topicSettings } from '../../config/topic-config.ts'
+import { topicSetting, topicSettings } from '../../config/topic-config.ts'
 
 /** Names with their new values. Null restores the default. */
 type Changes = Readonly<Record<string, unknown>>
@@ -9,12 +9,10 @@ const withoutEffect = (name: string): string => `the setting ${name} is accepted
 
 /** Returns a warning for each such change of a topic, or of the defaults of all topics. */
 export const topicChangeWarnings = (changes: Changes): string[] =>
-  Object.entries(changes).flatMap(([name, value]) => {
+  Object.keys(changes).filter(name => {
     const setting = topicSetting(name) ?? topicSettings.find(({ brokerWide }) => brokerWide === name)
-    if (value !== null) return setting?.idle === true ? withoutEffect(name) : []
-    // A broker rejects a misspelt name only if it comes with a value.
-    return setting !== undefined || name === retryOwnerKey ? [] : `RingMQ has no setting ${shortened(name)} to reset`
-  })
+    return changes[name] !== null && setting?.idle === true
+  }).map(withoutEffect)
 
 /** @param type  the type of the group, if it is known */
 export const groupChangeWarnings = (changes: Changes, type?: string): string[] =>

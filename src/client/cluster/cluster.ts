@@ -1,6 +1,7 @@
 /** Cluster metadata, topic requests, and the pool of connections to the brokers. */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
+import { readTopicSetting, topicSetting } from '../../config/topic-config.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { groupsTopic, transactionsTopic } from '../../protocol/domain/internal-topics.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
@@ -523,6 +524,9 @@ export class Cluster {
     topic: string,
     changes: ReadonlyArray<{ name: string, value: string | null }>
   ): Promise<void> {
+    // A broker rejects a misspelt name only if it comes with a value.
+    const unknown = changes.find(({ name, value }) => value === null && topicSetting(name) === undefined)
+    if (unknown !== undefined) checkTopic(topic, ErrorCode.INVALID_CONFIG, readTopicSetting(unknown.name, '').problem)
     const [set, remove] = [0, 1]
     const configs = changes.map(({ name, value }) => ({ name, configOperation: value === null ? remove : set, value }))
     await outlastElection(this, async () => {

@@ -55,8 +55,8 @@ export interface GroupOptions<Key = Buffer, Value = Buffer> extends Deserializer
   readonly retries?: number | undefined
   /**
    * How long the group waits for a heartbeat before it reassigns this consumer's partitions; 30 s by default. With
-   * `groupProtocol: 'consumer'`, the group's setting `consumer.session.timeout.ms` decides that, and this option only
-   * limits how long the consumer keeps reading without a heartbeat.
+   * `groupProtocol: 'consumer'`, the group's setting `consumer.session.timeout.ms` decides that, and another value
+   * here is refused.
    */
   readonly sessionTimeout?: Duration | undefined
   /**

@@ -125,7 +125,7 @@ t.test('nothing of a client reaches an unrelated cluster, and all its parts say 
   const optionsOf = (group: string) => ({ group, topics: [topic], onError: () => {} })
   const table = client.table({ topic: 'prices', onError: () => {} })
   await table.ready()
-  const loops = [
+  const loops: Array<Promise<unknown>> = [
     Array.fromAsync(client.reader({ topic, onError: () => {} }), see),
     client.consumer(optionsOf('classic')).forEach(see),
     client.consumer({ ...optionsOf('consumer'), groupProtocol: 'consumer' }).forEach(see),
@@ -140,11 +140,11 @@ t.test('nothing of a client reaches an unrelated cluster, and all its parts say 
   const other = await site.start()
   site.mend()
   await Promise.all(ends)
-  const calls = [
+  const calls: Array<() => Promise<unknown>> = [
     () => producer.send({ topic, value: 'book' }),
     () => producer.send({ topic: 'new', value: 'book', delay: 1 }),
     () => producer.transaction(tx => tx.send({ topic, value: 'book' })),
-    () => client.delayedProducer().cancel(id),
+    () => client.delayedProducer().cancel(id!),
     () => client.admin().deleteRecords(topic, { 0: 1 }),
     () => table.catchUp(),
     () => queue.put('mails', 'ben'),

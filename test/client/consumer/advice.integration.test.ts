@@ -40,13 +40,12 @@ t.test('errors name the mistake', async t => {
 
 t.test('the brokers accept the settings that are advised for a short sessionTimeout', async t => {
   const { client, start } = await openScene(t, address, 1)
-  start({ group: 'hasty', sessionTimeout: '2s' })
-  const [advice] = await warningsWith('group hasty waits')
-  const settings = Array.from(advice!.matchAll(/(\S+) to (\d+)/g), match => match.slice(1))
+  const advice: string = await start({ group: 'hasty', sessionTimeout: '2s', retries: 0 }).running.catch(String) ?? ''
+  const settings = Array.from(advice.matchAll(/(\S+) to (\d+)/g), match => match.slice(1))
   t.equal(settings.length, 2)
   await client.admin().alterGroup('hasty', Object.fromEntries(settings))
-  start({ group: 'patient', sessionTimeout: '1h' })
-  t.match(await warningsWith('group patient waits'), [/from 1000 to 1800000/])
+  await start({ group: 'hasty', sessionTimeout: '2s' }).owns(1)
+  await t.rejects(start({ group: 'patient', sessionTimeout: '1h', retries: 0 }).running, /from 1000 to 1800000/)
 })
 
 t.test('deleting the retry topic discards the retries that wait', async t => {

@@ -14,7 +14,9 @@ const all = ['0a', '0b', '0c', '0d']
 
 /** Each partition has the messages a to d, and each batch has one message. */
 async function open (t: Test, partitions = 1) {
-  const scene = await openScene(t, `${address.host}:${address.port}`, partitions)
+  const scene = await openScene(t, `${address.host}:${address.port}`, partitions, {
+    'consumer.session.timeout.ms': '300000'
+  })
   for (const value of 'abcd') await scene.send(value)
   const member = (options: Partial<ConsumerOptions> = {}) => {
     const one = scene.member()

@@ -1,5 +1,4 @@
 /** The SDK shares a group with kafkajs, whichever of them leads it. */
-import { once } from 'node:events'
 import t, { type Test } from 'tap'
 import kafkajs, { type PartitionAssigner } from '../../support/kafkajs.ts'
 import { until } from '../../support/until.ts'
@@ -54,12 +53,13 @@ for (const assignor of [undefined, 'range', 'roundrobin']) {
   }
 }
 
-t.test('a topic that only the leader reads causes a warning', async t => {
+t.test('a topic that only the leader reads is reported', async t => {
   await client.admin().createTopic({ name: 'other', partitions: 2 })
   await startKafkajs(t, ['numbers', 'other'])
-  const started = startSdk(t, ['numbers'])
-  await until(async () => /assigned partitions of other/.test((await once(process, 'warning'))[0].message))
-  await t.resolves(started)
+  const reported = new Promise(resolve => {
+    connect(t, broker).consumer({ ...group, group: t.name, onError: resolve }).forEach(() => {})
+  })
+  t.match(await reported, { message: /assigned partitions of other/ })
 })
 
 t.test('without a common assignor, the error names those of the SDK', async t => {

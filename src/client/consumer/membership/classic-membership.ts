@@ -19,8 +19,8 @@ import { type Coordinator, coordinatorOf } from '../../cluster/coordinator.ts'
 import { idsOf, topicsOf } from '../../cluster/topic-ids.ts'
 import { isRetriable, retrying } from '../../deadlines.ts'
 import { BrokerError, check } from '../../errors/broker-error.ts'
+import { RingMQError } from '../../errors/error.ts'
 import { endsWithin } from '../../timers.ts'
-import { warnOnce } from '../../warnings.ts'
 import { assignedTopics, assignmentBytes, subscribedTopics, subscriptionBytes } from '../assignment.ts'
 import { assignors } from './assignors.ts'
 import { ClassicSession, type Joined, type Watched } from './classic-session.ts'
@@ -209,14 +209,13 @@ export class ClassicMembership implements Membership {
     }
   }
 
-  /** Whether we subscribe to the topic; warns if not. A kafkajs group leader may assign topics we never asked for. */
+  /** Whether we subscribe to the topic; reports if not. A kafkajs group leader may assign topics we never asked for. */
   #isSubscribed (topic: string, topics: readonly string[]): boolean {
-    const { group } = this.#options
+    const { group, onError } = this.#options
     if (topics.includes(topic)) return true
-    warnOnce(
-      `the leader of group ${group} assigned partitions of ${topic} to a consumer that does not read this topic, ` +
-        'so their messages wait: give all members the same topics'
-    )
+    const message = `the leader of group ${group} assigned partitions of ${topic} to a consumer that does not read ` +
+      'this topic, so their messages wait: give all members the same topics'
+    onError(new RingMQError('INCONSISTENT_GROUP_PROTOCOL', message))
     return false
   }
 

@@ -18,7 +18,7 @@ import type { Connection } from '../../cluster/connection.ts'
 import type { Coordinator } from '../../cluster/coordinator.ts'
 import { idsOf } from '../../cluster/topic-ids.ts'
 import { BrokerError, check } from '../../errors/broker-error.ts'
-import { warnOnce } from '../../warnings.ts'
+import { RingMQError } from '../../errors/error.ts'
 import { heartbeatVersion, IncrementalSession, type Joined, profileOf } from './incremental-session.ts'
 import type { Membership, Session, SessionOptions } from './session.ts'
 import type { Subscription } from './subscription.ts'
@@ -85,15 +85,17 @@ export class IncrementalMembership implements Membership {
     const settings = await groupSettings(this.#cluster, group).catch(() => [])
     const msOf = (setting: string): number => Number(settings.find(({ name }) => name === setting)?.value)
     const groupMs = msOf(sessionSetting) || sessionMs
-    if (sessionMs !== groupMs && isSessionChosen) {
+    // A later change of the group's setting must not end a running consumer.
+    if (sessionMs !== groupMs && isSessionChosen && !this.#hasJoined) {
       // The brokers refuse a session timeout that is not above the heartbeat interval.
       const also = sessionMs <= msOf(intervalSetting) ? `, and ${intervalSetting} to ${Math.ceil(sessionMs / 3)}` : ''
       const advice = sessionMs < groupSessionMs.min || sessionMs > groupSessionMs.max
         ? `choose a value from ${groupSessionMs.min} to ${groupSessionMs.max} for both that and ${sessionSetting}`
         : `change the group's setting ${sessionSetting} to ${sessionMs}${also}`
-      warnOnce(
+      throw new RingMQError(
+        'INVALID_CONFIG',
         `with groupProtocol 'consumer', group ${group} waits ${groupMs} ms for a silent member whatever its ` +
-          `sessionTimeout is: ${advice}`
+          `sessionTimeout is: remove that option, or ${advice}`
       )
     }
     return Math.min(sessionMs, groupMs)

@@ -17,7 +17,7 @@ export interface SessionOptions {
   readonly rebalanceMs: number
   /** The coordinator's assignor with the consumer protocol, if its default does not fit. */
   readonly assignor?: string
-  /** Called when the member loses its session. It never throws. */
+  /** Called when the member loses its session, or gets partitions that it cannot read. It never throws. */
   readonly onError: (error: unknown) => void
 }
 
