@@ -19,7 +19,7 @@ const consumers: Record<string, Start> = {
   incremental: (client, options, see) => client.consumer({ ...options, groupProtocol: 'consumer' }).forEach(see),
   transactional: (client, options, see) => client.transactionalConsumer(options).run(all => all.forEach(see)),
   retrying: (client, options, see) => client.retryingConsumer(options).forEach(see),
-  share: (client, options, see) => client.shareConsumer(options).run(see)
+  share: (client, options, see) => client.shareConsumer(options).forEach(see)
 }
 const others: Record<string, Start> = {
   reader: async (client, { topics, onError }, see) => {

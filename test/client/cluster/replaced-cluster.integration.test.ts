@@ -131,7 +131,7 @@ t.test('nothing of a client reaches an unrelated cluster, and all its parts say 
     client.consumer({ ...optionsOf('consumer'), groupProtocol: 'consumer' }).forEach(see),
     client.retryingConsumer(optionsOf('retrying')).forEach(see),
     client.transactionalConsumer(optionsOf('transactional')).forEach(see),
-    client.shareConsumer(optionsOf('share')).run(see)
+    client.shareConsumer(optionsOf('share')).forEach(see)
   ]
   await until(() => seen >= loops.length)
   const refusal = { code: 'CLUSTER_CHANGED', canRetry: false }

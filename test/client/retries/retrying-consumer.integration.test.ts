@@ -262,6 +262,7 @@ t.test('a topic of retries that is deleted is made again', async t => {
 t.test('a topic that belongs to somebody else is refused', async t => {
   const broker = await openBroker(t)
   const raw = await openClient(t, broker)
+  await createTopic(raw, 'orders')
   await createTopic(raw, 'orders.billing.retry', 1, { 'ringmq.delay': 'true', 'ringmq.retry.of': 'orders/others' })
   const client = connect(t, broker)
   await t.rejects(client.retryingConsumer(billing).forEach(() => {}), {
