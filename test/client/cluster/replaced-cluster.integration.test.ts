@@ -153,6 +153,7 @@ t.test('nothing of a client reaches an unrelated cluster, and all its parts say 
   ]
   for (const call of calls) await t.rejects(call(), refusal, String(call))
   t.same((await (await openClient(t, other)).call(apis.metadata, 12, { topics: null })).topics, [])
+  await client.close({ timeout: '1s' }) // it would wait for the reserved job
 })
 
 t.test('a broker tells its id only to the SDK', async t => {
