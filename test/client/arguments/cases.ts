@@ -205,6 +205,7 @@ export const clientCases: Cases<ClientScene> = {
   }),
   'Admin.createTopic': steps(admin(newTopic), readNewTopic),
   'Admin.ensureTopic': steps(admin(newTopic), readNewTopic),
+  'Admin.addPartitions': steps(sendOne(), admin(topic => [topic, 9, { force: true }])),
   'Admin.alterTopic': steps(
     admin(topic => [topic, { 'retention.ms': '7d' }]),
     asAdmin(async (admin, topic) => (await admin.getTopicInfo(topic)).config)

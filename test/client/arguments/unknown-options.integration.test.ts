@@ -81,7 +81,7 @@ const table: Record<string, [Subject, Record<string, unknown[]>]> = {
     getTopicInfo: [topic],
     getTopicStorage: [topic],
     deleteTopic: [topic],
-    addPartitions: [topic, 2],
+    addPartitions: [topic, 2, {}],
     alterTopic: [topic, config],
     getTopicDefaults: [],
     alterTopicDefaults: [config],
