@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { RingMQ } from '../../src/index.ts'
 import type { Task } from '../../src/jobs/index.ts'
-import { withForEach } from '../../test/support/share-for-each.ts'
 
 export interface SdkTurns {
   readonly root: string
@@ -112,10 +111,7 @@ const works = {
   forEach: (client: RingMQ, load: SdkTurns) =>
     reading(load, async took => await consumerOf(client, load).forEach(() => took(1))),
   share: (client: RingMQ, load: SdkTurns) =>
-    reading(
-      load,
-      async took => await withForEach(client.shareConsumer(groupOf(load))).forEach(() => took(1), { concurrency })
-    ),
+    reading(load, async took => await client.shareConsumer(groupOf(load)).run(() => took(1), { concurrency })),
   retrying: (client: RingMQ, load: SdkTurns) =>
     reading(load, async took => await client.retryingConsumer(groupOf(load)).forEach(() => took(1))),
   tasks: working,

@@ -4,7 +4,6 @@ import type { RingMQ } from '../../src/index.ts'
 import { eventually } from '../support/until.ts'
 import { openRelease, withoutRelease } from '../trials/last-release.ts'
 import { importPackage, install } from './kit/installation.ts'
-import { withForEach } from '../support/share-for-each.ts'
 
 type Handler = (message: { readonly value: unknown }) => void
 type Consume = (names: { group: string, topics: string[] }, handler: Handler, signal: AbortSignal) => Promise<unknown>
@@ -13,7 +12,7 @@ const consumersOf = (sdk: RingMQ): Record<string, Consume> => ({
   classic: (names, handler, signal) => sdk.consumer(names).forEach(handler, { signal }),
   incremental: (names, handler, signal) =>
     sdk.consumer({ ...names, groupProtocol: 'consumer' }).forEach(handler, { signal }),
-  share: (names, handler, signal) => withForEach(sdk.shareConsumer(names)).forEach(handler, { signal }),
+  share: (names, handler, signal) => sdk.shareConsumer(names).run(handler, { signal }),
   retrying: (names, handler, signal) => sdk.retryingConsumer(names).forEach(handler, { signal }),
   transactional: (names, handler, signal) => sdk.transactionalConsumer(names).forEach(handler, { signal })
 })

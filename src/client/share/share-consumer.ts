@@ -144,6 +144,11 @@ export class ShareConsumer<Key = Buffer, Value = Buffer> {
     }, { signal })
   }
 
+  /** Unlike the `run` of other consumers, it passes one message at a time. @prefer forEach */
+  async run (work: ShareHandler<Key, Value>, options: ShareRunOptions = {}): Promise<void> {
+    await this.forEach(work, options)
+  }
+
   /**
    * Stops taking messages. It resolves when the running handlers have finished, their messages are acknowledged and the
    * consumer has left its group. It is safe to call it more than once, or from within a handler.

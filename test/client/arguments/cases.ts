@@ -394,7 +394,7 @@ export const storeNothing: Readonly<Record<string, readonly string[]>> = {
   Consumer: ['run', 'forEach'],
   TransactionalConsumer: ['run', 'forEach'],
   RetryingConsumer: ['forEach'],
-  ShareConsumer: ['forEach'],
+  ShareConsumer: ['run', 'forEach'],
   Reader: ['fetch', 'seek'],
   Table: ['get', 'has', 'forEach'],
   DeadLetters: ['list', 'withDeserializers'],

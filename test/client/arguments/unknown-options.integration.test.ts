@@ -175,7 +175,7 @@ const table: Record<string, [Subject, Record<string, unknown[]>]> = {
     forEach: [work, {}]
   }],
   RetryingConsumer: [on(() => client.retryingConsumer(ofGroup)), { ...ofMember, forEach: [work, {}] }],
-  ShareConsumer: [on(() => client.shareConsumer(ofGroup)), { forEach: [work, {}], close: [{}] }],
+  ShareConsumer: [on(() => client.shareConsumer(ofGroup)), { run: [work, {}], forEach: [work, {}], close: [{}] }],
   Reader: [on(() => client.reader({ topic })), {
     fetch: [{ partition: 0, offset: 0 }],
     seek: [{ offset: 0 }, 0],

@@ -6,7 +6,6 @@ import { createTopic } from '../0.1.0-second/store.ts'
 import { joinShareGroup } from '../0.3.0/share-groups.ts'
 import type { Checks, Prefix } from '../kit/copies.ts'
 import type { Clients } from '../kit/installation.ts'
-import { withForEach } from '../../support/share-for-each.ts'
 
 export const namesOf = (prefix: Prefix) =>
   ({ group: `${prefix}-couriers`, topic: `${prefix}-deliveries`, letters: `${prefix}-deliveries.${prefix}-couriers.dlq` })
@@ -23,7 +22,7 @@ export async function storeWaits (clients: Clients, prefix: Prefix): Promise<voi
     backOff: (_failures, _error, { value }) => String(value) === 'dead' ? '1s' : '1d',
     onError: () => {}
   })
-  withForEach(consumer).forEach(async ({ value }, { postpone }) => {
+  consumer.run(async ({ value }, { postpone }) => {
     if (String(value) !== 'postponed') throw new Error('no van')
     await postpone('1d')
   })

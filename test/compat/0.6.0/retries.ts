@@ -6,7 +6,6 @@ import { createTopic } from '../0.1.0-second/store.ts'
 import * as shareWaits from '../0.5.0/share-waits.ts'
 import type { Checks, Prefix } from '../kit/copies.ts'
 import type { Clients } from '../kit/installation.ts'
-import { withForEach } from '../../support/share-for-each.ts'
 
 interface Names { readonly group: string, readonly topic: string }
 type Handler = (message: { readonly value: unknown, readonly attempt: number }, context: MessageContext) => unknown
@@ -15,7 +14,7 @@ type Consume = (sdk: RingMQ, names: Names, handler: Handler, signal: AbortSignal
 const policy = { backOff: () => '1d' as const, onError: () => {} }
 const sharing = (orderBy: 'key' | 'none'): Consume => async (sdk, { group, topic }, handler, signal) => {
   await using consumer = sdk.shareConsumer({ group, topics: [topic], orderBy, ...policy })
-  await withForEach(consumer).forEach(handler, { signal })
+  await consumer.run(handler, { signal })
 }
 const retrying: Consume = async (sdk, { group, topic }, handler, signal) => {
   await using consumer = sdk.retryingConsumer({ group, topics: [topic], transactionalId: group, ...policy })

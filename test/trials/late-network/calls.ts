@@ -6,7 +6,6 @@ import type { RingMQ } from '../../../src/index.ts'
 import { type ApiName, apis } from '../../../src/protocol/apis.ts'
 import type { Teardowns } from '../../broker/kit.ts'
 import type { OutageProxy } from '../../support/outage-proxy.ts'
-import { withForEach } from '../../support/share-for-each.ts'
 import { valuesIn } from '../../client/transaction-kit.ts'
 import { Site } from './site.ts'
 import { SlowLink } from './slow-link.ts'
@@ -44,12 +43,10 @@ const deleted = async ({ site, name }: Stage): Promise<number> => {
 const consuming = (isShared: boolean): Call['run'] => async ({ client, name }) => {
   const errors: unknown[] = []
   const options = { group: randomUUID(), topics: [name], onError: (error: unknown) => errors.push(error) }
-  const consumer = isShared
-    ? withForEach(client.shareConsumer(options))
-    : client.consumer({ ...options, start: 'earliest' })
+  const consumer = isShared ? client.shareConsumer(options) : client.consumer({ ...options, start: 'earliest' })
   const { promise, resolve } = Promise.withResolvers<void>()
   const handle = (): void => resolve()
-  await Promise.race([consumer.forEach(handle), promise])
+  await Promise.race([consumer.run(handle), promise])
   await consumer.close({ timeout: '10m' })
   assert.deepEqual(errors.map(String).filter(text => text.includes('not committed')), [])
 }

@@ -4,7 +4,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import type { ConsumedMessage } from '../../../src/index.ts'
 import type { Job } from '../../../src/jobs/index.ts'
-import { withForEach } from '../../support/share-for-each.ts'
 import { machineMs, type Note } from './ledger.ts'
 import { relatedCalls } from './related-calls.ts'
 
@@ -56,7 +55,7 @@ async function serve ({ root, brokers, name, group }: ServiceOptions): Promise<v
   const options = { group, topics: [topic], onError }
   const consume = ({ value }: ConsumedMessage): void => note({ kind: 'consumed', group, message: String(value).trim() })
   const consuming = group === 'share'
-    ? withForEach(client.shareConsumer(options)).forEach(consume, { concurrency: 100 })
+    ? client.shareConsumer(options).run(consume, { concurrency: 100 })
     : client.consumer({ ...options, ...group === 'consumer' && { groupProtocol: group } }).forEach(consume)
   consuming.catch(failed('consume'))
 

@@ -10,7 +10,6 @@ import type {
 import type { GroupHistory, Handling, History, Member } from './history.ts'
 import type { Host } from './host.ts'
 import { pattern, postponeMs, type Reaction, type TopicName } from './program.ts'
-import { withForEach } from '../../support/share-for-each.ts'
 
 /** A transactional consumer sends the index of each of its calls to this topic, with its group as the key. */
 export const receiptTopic = 'receipts'
@@ -110,8 +109,7 @@ export class Members {
       await this.#react(running, [message], this.#begin(running, [message]), context)
     if (kind === 'share') {
       const topics = group.topics as TopicName[]
-      const consumer = withForEach(client.shareConsumer({ ...common, ...policy, topics, orderBy }))
-      return await consumer.forEach(handle, { concurrency })
+      return await client.shareConsumer({ ...common, ...policy, topics, orderBy }).run(handle, { concurrency })
     }
     if (kind === 'retrying') {
       const retry = given({ mode, initialDelay, maxDelay, maxRetries })

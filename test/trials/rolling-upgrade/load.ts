@@ -5,7 +5,6 @@ import type { JobQueue } from '../../../src/jobs/index.ts'
 import { sleep } from '../../support/cluster-client.ts'
 import { until } from '../../support/until.ts'
 import type { Package } from '../../compat/kit/installation.ts'
-import { withForEach } from '../../support/share-for-each.ts'
 
 const partitions = 6
 const topics = ['messages', 'debits', 'credits', 'shared']
@@ -61,8 +60,8 @@ export class Load {
     ]
     const onError = (error: unknown): number => this.#reports.push(String(error))
     this.#readers = [
-      withForEach(client.shareConsumer({ group: 'sharing', topics: ['shared'], onError }))
-        .forEach(({ value }) => {
+      client.shareConsumer({ group: 'sharing', topics: ['shared'], onError })
+        .run(({ value }) => {
           this.#handled.shares.push(Number(value))
         }, { concurrency: 10 }),
       this.#work('worked')

@@ -26,7 +26,6 @@ interface Break {
 
 // Each release empties these three lists, whose keys are paths in the last release.
 
-const forEach: Break = { step: '`ShareConsumer.run`', edits: { '.run(': '.forEach(' } }
 const cutoff: Break = {
   step: 'Handlers get no `signal` or `abandoned`',
   edits: {
@@ -38,14 +37,10 @@ const cutoff: Break = {
 
 /** What fails with today's package. */
 const breaks: Readonly<Record<string, Break>> = {
-  'docs/guides/failure-policy.md': forEach,
   'docs/guides/sdk.md': {
     step: 'The type `StrictRingMQ` is removed',
     edits: { ', type StrictRingMQ': '', ': StrictRingMQ': '' }
   },
-  'docs/guides/share-groups.md': forEach,
-  'docs/guides/stopping.md': forEach,
-  'docs/guides/webhooks.md': forEach,
   'docs/guides/transactions.md': cutoff,
   'examples/services/group.mjs': cutoff,
   'examples/services/transactions.mjs': cutoff,
