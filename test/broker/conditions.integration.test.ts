@@ -76,10 +76,6 @@ t.test('a chain stays in one partition, and runs link by link', async t => {
   }
   t.same(seen, [1, 1, 2, 2, 3])
   await t.rejects(
-    delayed.produceDelayedAfter({ topic, value: 'x' }, 0, { delayName: 'a', release: 'b' }),
-    /needs a key/
-  )
-  await t.rejects(
     delayed.produceDelayedAfter({ topic, value: 'x' }, '11d', { ...link, delayName: 'a' }),
     /hold and the/
   )

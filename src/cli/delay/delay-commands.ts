@@ -82,11 +82,7 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
   if (isNew) printNote(`there was no topic ${topic}: the broker created it`)
   const target = flags.cancel ?? flags.release
   if (matched === false && target !== undefined) {
-    printNote(
-      `no message with the name ${target} waits in its partition; look for it with: ${
-        commandLine(`delay query --topic ${shellWord(topic)} --delay-name ${shellWord(target)}`, session.config)
-      }`
-    )
+    printNote(`no message with the name ${target} waits`)
   }
   show([{ ...await producer.query(id, { content: false }), ...matched !== undefined && { matched } }], json)
 }

@@ -35,7 +35,8 @@ export class ConditionChecks {
     const { topic: name, action, target } = message[condition]!
     const topic = this.#router.get(name) ?? await this.#router.findFor('Write', name, false)
     if (action === ConditionAction.release) {
-      return await (this.#messages ??= new DelayedMessages(this.#router, this.#admission)).requireHeld(topic, target)
+      await (this.#messages ??= new DelayedMessages(this.#router, this.#admission)).requireHeld(topic, target)
+      return
     }
     if (!writeChecks.has(topic)) writeChecks.set(topic, this.#requireWrite(topic))
     await writeChecks.get(topic)

@@ -4,7 +4,7 @@ import { allowedDuration, type Duration, durationMs, type RawMessage } from '../
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { AnyPartitioner } from '../producer/producer-options.ts'
 
-/** Options that make a delayed message depend on others in its partition. */
+/** Options that make a delayed message depend on others in its topic. */
 export interface DelayConditions {
   /**
    * A name of 1 to 255 bytes, by which any program can find, change or cancel the message while it waits. The message
@@ -20,8 +20,8 @@ export interface DelayConditions {
    */
   readonly hold?: Duration | undefined
   /**
-   * The `delayName` of a message to cancel when this one is delivered. If this one has a `delay`, give both the same
-   * `key`. If it has neither a `key` nor a `delayName`, this name selects its partition.
+   * The `delayName` of a message to cancel when this one is delivered. Give both the same `key`, so that it happens in
+   * the same step.
    */
   readonly cancel?: string | undefined
   /** Like `cancel`, but releases a message that is on `hold`. */
@@ -40,6 +40,8 @@ export interface Delay extends Omit<DelayConditions, 'delayName'> {
   readonly keepsPartition?: boolean
   /** The partition in which a message with the same name was found. */
   readonly foundIn?: number | undefined
+  /** The partition in which the message that this one cancels or releases was found. */
+  readonly targetIn?: number | null
 }
 
 export const conditionNames = [
@@ -77,13 +79,6 @@ export function checkedDelay (
   if (problem !== undefined) throw problem
   const { delayName: ownId, replace, hold, cancel, release, priority } = conditions
   const keepsPartition = (ownId ?? cancel ?? release) !== undefined && isPlacedAlike(message, partitioner)
-  // The two names would select different partitions.
-  if (!keepsPartition && ownId !== undefined && (cancel ?? release ?? ownId) !== ownId) {
-    throw conflict(
-      'a message with a delayName that cancels or releases another needs a key that chooses its partition, ' +
-        'the same for both'
-    )
-  }
   return { header, value, ownId, replace, hold, cancel, release, priority, keepsPartition }
 }
 

@@ -125,36 +125,12 @@ export class DelayedMessages {
     throw new RingMQError('OUTCOME_UNKNOWN', `${delayName} no longer waits, but it is unknown how it has ended`)
   }
 
-  /** Refuses to release a message that was never held. It changes nothing. */
-  async requireHeld (topic: KnownTopic, delayName: string): Promise<void> {
-    const { id, state, awaitsTransaction } = await this.anywhere(topic, 'query', delayName)
-    if (state !== 'waiting' || awaitsTransaction) return
+  /** Queries a message that is to be released, and refuses one that was never held. */
+  async requireHeld (topic: KnownTopic, delayName: string): Promise<DelayedMessage> {
+    const message = await this.anywhere(topic, 'query', delayName)
+    if (message.state !== 'waiting' || message.awaitsTransaction) return message
     // Only the broker knows whether it was released before, in which case this has no effect.
-    const place = parseMessageId(id!)!
-    await this.requestIn(topic, place.partition, 'release', place)
-  }
-
-  /**
-   * Refuses a delayed cancel or release that would miss the message that waits for it. It reaches its own partition,
-   * and is forwarded only to a message with the same key.
-   */
-  async requireInReach (
-    known: KnownTopic,
-    partition: number,
-    key: Uint8Array | null,
-    delayName: string
-  ): Promise<void> {
-    const { topic, found } = await this.#briefSearch.find(known, delayName)
-    if (found.length === 0 || found.includes(partition)) return
-    const target = await this.requestIn(topic, found[0]!, 'read', { delayName })
-    // Without the right to read the key, added partitions are the likely cause.
-    const hasSameKey = key !== null && (target.key === undefined ? topic.keyPartitions : target.key?.equals(key))
-    if (target.due === null || hasSameKey) return
-    throw new RingMQError(
-      'INVALID_ARGUMENT',
-      `this message would miss ${delayName}, which waits in partition ${found[0]} of ${topic.name}; ` +
-        'give both the same key, or send this one to that partition'
-    )
+    return await this.requestIn(topic, message.partition!, 'release', parseMessageId(message.id!)!)
   }
 
   /**

@@ -163,9 +163,9 @@ export class DelayedWriter {
       if ((named ?? 0) >= topic.partitions.length) throw noSuchPartition(message, topic.partitions.length)
       // If the partitions change, such a message must be placed afresh.
       if (delay.keepsPartition === true) message = copyMessage(message)
-      if (mayWaitElsewhere(topic, delay) || mayMiss(topic, delay) || this.#searching.has(topic.name)) {
+      if (mayWaitElsewhere(topic, delay) || needsTarget(topic, delay) || this.#searching.has(topic.name)) {
         message = copyMessage(message)
-        ;[topic, delay] = await this.#inOrder(topic.name, this.#locate(topic, message, delay))
+        ;[topic, delay] = await this.#inOrder(topic.name, this.#locate(topic, delay))
       }
       route = this.#routes.get(topic.name) ?? this.#openRoute(topic)
       placed = route.enter(topic)
@@ -188,7 +188,8 @@ export class DelayedWriter {
       const { partition } = placed.queued.batch
       const sent = resultOf(stored.idPrefix + (stored.baseOffset + result), topic.name, partition)
       const match = stored.matches?.[result]
-      if (match === undefined) return sent
+      // The leader reports only on its own partition, and forwards the condition to the others.
+      if (match === undefined || (delay.targetIn ?? partition) !== partition) return sent
       const matched = await this.messages.isMatch(topic, partition, match, delay.release !== undefined)
       return matched === undefined ? sent : { ...sent, matched }
     } catch (error) {
@@ -226,15 +227,13 @@ export class DelayedWriter {
   }
 
   /** Looks for the messages that this one names. */
-  async #locate (topic: KnownTopic, message: RawMessage, delay: Delay): Promise<[KnownTopic, Delay]> {
+  async #locate (topic: KnownTopic, delay: Delay): Promise<[KnownTopic, Delay]> {
     if (mayWaitElsewhere(topic, delay)) [topic, delay] = await this.#search(topic, delay)
-    if (delay.release !== undefined) await this.messages.requireHeld(topic, delay.release)
-    if (mayMiss(topic, delay)) {
-      const key = bytesOrNull(message.key)
-      const partition = this.#partitionOf(topic, message, key, delay)
-      await this.messages.requireInReach(topic, partition, key, delay.cancel ?? delay.release!)
-    }
-    return [topic, delay]
+    if (!needsTarget(topic, delay)) return [topic, delay]
+    const target = delay.release === undefined
+      ? await this.messages.anywhere(topic, 'query', delay.cancel!)
+      : await this.messages.requireHeld(topic, delay.release)
+    return [topic, { ...delay, targetIn: target.partition }]
   }
 
   /** A message must go where its name waits already, to replace that one or be rejected as its duplicate. */
@@ -252,18 +251,14 @@ export class DelayedWriter {
     })
   }
 
-  #partitionOf (topic: KnownTopic, message: RawMessage, key: Uint8Array | null, delay: Delay): number {
-    return namePartition(topic, delay) ?? this.#choice.chosenByProgram(topic, message) ??
-      this.#choice.choose(topic, key)
-  }
-
   /** Appends a message to the open batch of its partition. */
   #add (topic: KnownTopic, message: RawMessage, delay: Delay): Placed {
     const { header, value: when } = delay
     const [key, value] = [bytesOrNull(message.key), bytesOrNull(message.value)]
     if (delay.keepsPartition === true) this.#routes.get(topic.name)!.hasNames = true
     else if (partitionKeyOf(delay) !== undefined) this.#routes.get(topic.name)!.hasKeys = true
-    const partition = this.#partitionOf(topic, message, key, delay)
+    const partition = namePartition(topic, delay) ?? this.#choice.chosenByProgram(topic, message) ??
+      this.#choice.choose(topic, key)
     const headers = this.#headers.fill(message)
     headers.add(header, String(when))
     addConditions(headers, delay)
@@ -391,7 +386,8 @@ function namePartition (topic: KnownTopic, delay: Delay): number | undefined {
   return name === undefined ? delay.foundIn : partitionOfKey(topic, name)
 }
 
-const mayMiss = ({ partitions }: KnownTopic, { cancel, release }: Delay): boolean =>
+/** Whether the target must be looked up, to refuse a release or to know whether a reported miss is true. */
+const needsTarget = ({ partitions }: KnownTopic, { cancel, release }: Delay): boolean =>
   release !== undefined || (cancel !== undefined && partitions.length > 1)
 
 const outdated = (topic: string): BrokerError =>

@@ -87,10 +87,11 @@ export const rows: readonly Row[] = [
     'produce orders a --count 2 --partition 1 --key k --header h=v --timestamp 2026-01-01 --key-hash crc32 --compression gzip --acks all'
   ),
   row(
-    'produce once a --delay 1h --idempotency-key paid',
+    'produce once a --idempotency-key paid',
     'topic delete once',
     'topic create once --set ringmq.dedup=id'
   ),
+  row('produce orders a --delay 1h'),
   row('produce events --file lines.txt --message-group anna'),
   row('consume orders --group readers --count 1', 'group delete readers'),
   row('consume kept --partition 0 --from 1 --until 2100-01-01 --key k'),

@@ -1,6 +1,7 @@
 /** A key keeps its partition and its order beside delays and conditions. */
 import t from 'tap'
 import { RingMQ, startBroker } from '../../../src/index.ts'
+import { until } from '../../support/until.ts'
 
 const broker = await startBroker({ dataDir: 'memory', port: 0, clock: 'manual' })
 const client = new RingMQ({ brokers: broker.address })
@@ -38,17 +39,14 @@ t.test('the key chooses the partition of a new schedule, and an existing one sta
   t.equal((await delayed.listSchedules({ topic })).length, 2)
 })
 
-t.test('a delayed cancel or release is refused if its target waits under another key', async t => {
+t.test('a delayed cancel or release reaches its target under another key, and reports no miss', async t => {
   const [topic, delay] = ['chains', '1h'] as const
   await admin.createTopic({ name: topic, partitions: 6 })
-  const { partition } = await producer.send({ topic, key: 'a', value: '', delay, hold: delay, delayName: 'tip' })
-  for (const link of [{ key: 'b', release: 'tip' }, { key: 'b', cancel: 'tip' }, { release: 'tip' }]) {
-    await t.rejects(producer.send({ topic, value: '', delay, ...link }), {
-      code: 'INVALID_ARGUMENT',
-      message: `would miss tip, which waits in partition ${partition}`
-    })
+  const { id } = await producer.send({ topic, key: 'a', value: '', delay, hold: delay, delayName: 'tip' })
+  for (const [option, state] of [['release', 'waiting'], ['cancel', 'cancelled']] as const) {
+    t.notOk('matched' in await producer.send({ topic, key: 'b', value: '', delay: 0, [option]: 'tip' }))
+    await until(async () => (await client.delayedProducer().query(id!)).state === state)
   }
-  t.hasStrict(await client.delayedProducer().stats({ topic }), { total: 1 })
   const message = { topic, key: 'a', value: '', delay }
   const sent = await producer.sendBatch([{ ...message, cancel: 'tip' }, message])
   const [first, second] = sent.map(({ id }) => Number(id!.split('-')[2]))

@@ -381,7 +381,7 @@ t.test('a held message is replaced and released, and releases the next of its ch
   t.equal((await api(`POST /topics/chain/delayed/${old}/release`)).status, 409)
   t.match(await ok('POST /topics/chain/delayed/name:a/release'), { state: 'waiting' })
   await until(async () => (await ok(`GET /topics/chain/delayed/${last}`)).state === 'waiting')
-  for (const query of ['priority=1', 'hold=1h', 'delayName=a&cancel=b', 'delayName=a&release=b&cancel=c']) {
+  for (const query of ['priority=1', 'hold=1h', 'delayName=a&release=b&cancel=c']) {
     t.equal((await api(`POST /topics/chain/messages?${query}`, 'x')).status, 400, query)
   }
 })

@@ -1,7 +1,7 @@
 /** The routes that produce, search, follow and export messages. */
 import type { RawMessage } from '../../../client/arguments.ts'
 import type { Isolation } from '../../../client/cluster/isolation.ts'
-import { conditionNames, checkedDelay, type DelayConditions } from '../../../client/delayed/delay-conditions.ts'
+import { conditionNames, conditionsProblem, type DelayConditions } from '../../../client/delayed/delay-conditions.ts'
 import { type SentMessage, worstOf } from '../../../client/producer/message-to-send.ts'
 import { systemClock } from '../../../base/clock.ts'
 import { keyWarning, type NewKey, notCompared } from '../../schemas/stored-keys.ts'
@@ -116,13 +116,9 @@ function prepare ({ client }: RouteContext, content: RawMessage, sending: Sendin
   if (cancelDelayed === undefined ? cancelDelayedIn !== undefined : isDelayed || messageGroup !== undefined) {
     throw invalid('cancelDelayedIn needs cancelDelayed, and that needs a message without a delay or messageGroup')
   }
+  const problem = conditionsProblem(conditions, at !== undefined)
+  if (problem !== undefined) throw invalid(problem.message)
   const message = { ...content, partition, timestamp }
-  checkedDelay(
-    message,
-    { header: at === undefined ? 'ringmq-delay-ms' : 'ringmq-deliver-at', value: 0 },
-    conditions,
-    'key'
-  )
   return async () => {
     if (messageGroup !== undefined) {
       const delayMs = at === undefined ? delay : Math.max(0, at - systemClock.wallMs())

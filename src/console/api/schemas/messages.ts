@@ -43,7 +43,7 @@ const sending = {
   cancelDelayed: v.optional(doc(boundedBytes(255), 'The name of a delayed message to cancel now, in any partition.')),
   cancelDelayedIn: v.optional(doc(text(1), 'The topic of that message, if it is another.')),
   cancel: v.optional(
-    doc(boundedBytes(255), 'The name of a message in the same partition to cancel when this one is delivered.')
+    doc(boundedBytes(255), 'The name of a message of this topic to cancel when this one is delivered.')
   ),
   release: v.optional(doc(boundedBytes(255), 'Like `cancel`, but releases a held message.')),
   priority: v.optional(doc(int32(), 'Among due messages, the smallest goes first. The default is 1024.')),

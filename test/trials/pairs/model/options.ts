@@ -21,14 +21,12 @@ function actsWithoutDelay ({ cancel, release }: Message, name: keyof Message): b
 
 /** Returns the option that the refusal of a message must name, or undefined if its options fit together. */
 function conflictingField (
-  { key, partition, delay, delayName, replace, hold, cancel, release }: Message
+  { delay, delayName, replace, hold, cancel, release }: Message
 ): string | undefined {
   if (delay === undefined) return undefined
   if (delayName === undefined && replace === true) return 'replace'
   if (delayName === undefined && hold !== undefined) return 'hold'
-  if (cancel !== undefined && release !== undefined) return 'release'
-  const namesAnother = delayName !== undefined && (cancel ?? release ?? delayName) !== delayName
-  return namesAnother && (key ?? partition) === undefined ? 'key' : undefined
+  return cancel !== undefined && release !== undefined ? 'release' : undefined
 }
 
 /** Returns the options of which the refusal of a consumer must name one. It is empty if they fit together. */

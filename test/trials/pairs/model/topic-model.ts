@@ -45,7 +45,7 @@ export class TopicModel {
 
   #send (send: Send): void {
     const { message } = send
-    const { delay, hold, delayName, replace, cancel, release } = message
+    const { delay, hold, delayName, replace, release } = message
     const refused = refusedFields(message)
     if (refused.length > 0) return this.#expectError(send, 'INVALID_ARGUMENT', `(${refused.join('|')})`)
     if (message.idempotencyKey !== undefined && this.#topic.settings.dedup === undefined) {
@@ -67,8 +67,8 @@ export class TopicModel {
       if (this.#hasRaced || this.#named(delayName).length > 0) return
     }
     if (
-      /would miss|without hold/.test(send.error?.message ?? '') &&
-      (this.#hasRaced || this.#named(cancel ?? release).length > 0)
+      send.error?.message.includes('without hold') &&
+      (this.#hasRaced || this.#named(release).length > 0)
     ) {
       return
     }
