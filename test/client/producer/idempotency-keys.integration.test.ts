@@ -89,3 +89,10 @@ t.test('a consumed message keeps its id only if it is sent on unchanged', async 
   await producer.send({ topic, value: 'c', headers: { ...consumed.headers } })
   t.strictSame(await valuesIn(topic), ['paid', 'a', 'b', 'paid', 'c'])
 })
+
+t.test('an id outranks the content', async t => {
+  const topic = await create('equal', 'content')
+  const sends = [['paid', 'a'], ['paid', 'b'], ['again', 'a'], ['no id'], ['no id']] as const
+  for (const [value, idempotencyKey] of sends) await producer.send({ topic, key: 'anna', value, idempotencyKey })
+  t.strictSame(await valuesIn(topic), ['paid', 'paid', 'no id'])
+})

@@ -42,6 +42,10 @@ const breaks: Readonly<Record<string, Break>> = {
     edits: { ', type StrictRingMQ': '', ': StrictRingMQ': '' }
   },
   'docs/guides/transactions.md': cutoff,
+  'examples/delayed.mjs': {
+    step: "`delayName` is a delayed message's only name",
+    edits: { idempotencyKey: 'delayName', 'delayed.cancel({': 'delayed.cancelNamed({' }
+  },
   'examples/services/group.mjs': cutoff,
   'examples/services/transactions.mjs': cutoff,
   'examples/word-count.mjs': cutoff,

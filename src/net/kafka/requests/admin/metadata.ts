@@ -3,6 +3,7 @@ import { noNode, type PartitionImage, type TopicImage } from '../../../../actors
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { internalTopic, isInternal } from '../../../../protocol/domain/internal-topics.ts'
 import { pinnedPartitions } from '../../../../protocol/domain/key-partitions.ts'
+import { newLevel } from '../../../../protocol/domain/versions.ts'
 import { withInherited } from '../../../../config/cluster-defaults.ts'
 import { topicNameProblem } from '../../../../config/topic-config.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
@@ -182,7 +183,7 @@ function describeTopic (
 
 function idTtlMsOf ({ config }: TopicImage, { options, metadata: { cluster } }: RequestContext): number {
   const by = config['ringmq.dedup']
-  if (by !== 'id') return 0
+  if (by !== 'id' && (by !== 'content' || cluster.featureLevel < newLevel)) return 0
   const name = 'ringmq.dedup.ttl.ms'
   return Number(withInherited(config, cluster)[name] ?? options.brokerSettings.get(name)?.value ?? -1)
 }
