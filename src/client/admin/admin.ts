@@ -217,8 +217,8 @@ export class Admin {
   /**
    * Adds partitions to a topic, which sends most keys to another partition. Unless you set `force`, it refuses a
    * compacted or deduplicating topic that has messages, and a topic with unread messages that have keys. That check
-   * needs Read and DescribeConfigs on the topic, and Describe on its groups. If named delayed messages are waiting, such
-   * names keep their old partitions, and a warning says how to end that.
+   * needs Read and DescribeConfigs on the topic, and Describe on its groups. If named delayed messages are waiting,
+   * such names keep their old partitions, and a warning says how to end that.
    *
    * @param total  the new number of partitions, including the existing ones
    * @throws RingMQError  POLICY_VIOLATION with the reason
@@ -616,6 +616,7 @@ export class Admin {
   /**
    * Plans the moves that spread all partitions evenly over racks and brokers. With `execute`, the cluster also starts
    * them, and the call returns without waiting. Calling it again during a rebalance can change the throttle.
+   * It starts no plan that leaves out topics which the client may not describe.
    * @example const { moves, bytes } = await admin.rebalance({ execute: true, throttle: '50MB' })
    */
   async rebalance (options: RebalanceOptions = {}): Promise<RebalancePlan> {
@@ -624,7 +625,7 @@ export class Admin {
       throw new RingMQError('INVALID_ARGUMENT', 'throttle needs execute: true, or execute: false to see only the plan')
     }
     return await this.#run(async ({ router }) =>
-      await (await import('./rebalancer.ts')).rebalance(router.cluster, options)
+      await (await import('./rebalancer.ts')).rebalance(router.cluster, options, false)
     )
   }
 

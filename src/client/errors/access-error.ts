@@ -11,7 +11,8 @@ type Code =
 
 /**
  * The client and a broker do not accept each other's certificate, credentials or protocol, or the broker belongs to an
- * unrelated cluster. A retry does not help, and the broker has carried out none of the requests that fail with this error.
+ * unrelated cluster. A retry does not help, and the broker has carried out none of the requests that fail with this
+ * error.
  */
 export class AccessError extends RingMQError {
   override name = 'AccessError'

@@ -205,7 +205,10 @@ export const clientCases: Cases<ClientScene> = {
   }),
   'Admin.createTopic': steps(admin(newTopic), readNewTopic),
   'Admin.ensureTopic': steps(admin(newTopic), readNewTopic),
-  'Admin.addPartitions': steps(sendOne(), admin(topic => [topic, 9, { force: true }])),
+  'Admin.addPartitions': steps(
+    admin(topic => [topic, 9, { force: true }]),
+    asAdmin(async (admin, topic) => (await admin.getTopicInfo(topic)).partitions.length)
+  ),
   'Admin.alterTopic': steps(
     admin(topic => [topic, { 'retention.ms': '7d' }]),
     asAdmin(async (admin, topic) => (await admin.getTopicInfo(topic)).config)

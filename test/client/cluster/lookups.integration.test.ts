@@ -16,6 +16,7 @@ class View {
   leaderId = 1
   leaderEpoch = 5
   clusterId = 'a'
+  originId: string | null = null
   live = [1, 2, 3]
   isInDoubt = false
   isSilent = false
@@ -28,7 +29,7 @@ async function open (t: Test) {
   const views = [new View(), new View(), new View()] as const
   const addresses: Array<{ host: string, port: number }> = await Promise.all(views.map(view =>
     serveApis(t, api => {
-      const { leaderId, leaderEpoch, clusterId, isInDoubt } = view
+      const { leaderId, leaderEpoch, clusterId, originId, isInDoubt } = view
       if (view.isSilent) return new Promise(() => {})
       if (api === 'describeConfigs') return { results: [] }
       if (api === 'findCoordinator') {
@@ -40,7 +41,7 @@ async function open (t: Test) {
         ? { errorCode: 0, topicId, partitions }
         : { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, partitions: [] }
       const brokers = view.live.map(nodeId => ({ nodeId, ...addresses[nodeId - 1] }))
-      return { brokers, clusterId, isInDoubt, controllerId: 3, topics: [{ name: 'orders', ...topic }] }
+      return { brokers, clusterId, originId, isInDoubt, controllerId: 3, topics: [{ name: 'orders', ...topic }] }
     })
   ))
   const cluster = new Cluster({ brokers: [addresses[0]!], timeoutMs })
@@ -80,7 +81,7 @@ t.test('it takes a lower epoch only if no broker confirms the higher one', async
 t.test('it forgets the epochs of another cluster', async t => {
   const { leader, set } = await open(t)
   t.capture(process, 'emitWarning', () => {})
-  set([1, 2, 3], { clusterId: 'b' })
+  set([1, 2, 3], { clusterId: 'b', originId: 'a' })
   set([1], { leaderId: 2, leaderEpoch: 1 })
   t.equal(await leader(), 2)
 })

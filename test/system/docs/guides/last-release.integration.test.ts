@@ -71,6 +71,7 @@ const notRun: Readonly<Record<string, string>> = {
   'examples/services/group.mjs': "with the step, it is today's example",
   'examples/services/transactions.mjs': "with the step, it is today's example",
   'examples/word-count.mjs': "with the step, it is today's example",
+  'examples/webhooks/webhooks.test.mts': 'it has only gained a test of redirects',
   'README.md': "only its command for Docker has changed, and with the step it is that of today's README",
   'docs/security/clients.md': "with the step, its commands are those of today's page",
   'docs/guides/consumer-groups.md': 'its commands are unchanged, and one no longer prints when the offsets expire',
