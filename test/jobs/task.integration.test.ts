@@ -164,19 +164,21 @@ t.test('a handler is told to end when its time is over', async t => {
 
 t.test('a handler that ends after its timeout has failed, whether it returns or throws', async t => {
   await using queue = await new JobQueue().start()
+  const errors: unknown[] = []
   const task = new Task<boolean>(queue, {
     topic: 'a',
     handler: async (throws, { cutoff }) => {
       await once(cutoff, 'abort')
-      if (throws) cutoff.throwIfAborted()
+      if (throws) await nextTurn(undefined, { signal: cutoff })
     },
     retries: 0,
     timeout: '1ms',
-    onError: () => {}
+    onError: error => errors.push(error)
   })
   task.start()
   t.match(await task.waitFor(await task.put(true, { keep: '1m' })), { state: 'buried', error: /took longer/ })
   t.match(await task.waitFor(await task.put(false, { keep: '1m' })), { state: 'buried', error: /took longer/ })
+  t.match(errors, [{ code: 'TIMEOUT' }, { code: 'TIMEOUT' }])
 })
 
 t.test('handlers that return at the timeout of a stop have their jobs released', async t => {

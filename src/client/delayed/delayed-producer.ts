@@ -317,7 +317,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * Unless the message names a `partition`, an existing schedule stays in its partition. A new one goes to that of the
    * message's key, or without a key to partition 0.
    *
-   * @param name  1 to 200 bytes, unique in the partition
+   * @param name  1 to 200 bytes. It names one schedule of the topic, whatever the key is
    *
    * @example
    * const timing = { cron: '0 9 * * *', timeZone: 'Europe/Berlin' }

@@ -5,8 +5,34 @@ import { RingMQError } from '../errors/error.ts'
 
 export const idHeader = 'ringmq-id'
 
+interface Content {
+  readonly topic: string
+  readonly key: Buffer | null
+  readonly value: Buffer | null
+}
+
 /** The content with which each id was consumed. The keys are the headers' buffers, which copies of a message share. */
-export const contentOfId = new WeakMap<Uint8Array, { readonly key: Buffer | null, readonly value: Buffer | null }>()
+const contentOfId = new WeakMap<Uint8Array, Content>()
+/** The same for the latest ids as text, for programs that convert headers to strings. It keeps no message alive. */
+const contentOfText = new Map<string, WeakRef<Content>>()
+const textsMax = 20_000
+
+export function noteConsumedId (id: Buffer, { topic, key, value }: Content): void {
+  const content = { topic, key, value }
+  contentOfId.set(id, content)
+  if (contentOfText.size === textsMax) {
+    for (const text of contentOfText.keys().take(textsMax / 2)) contentOfText.delete(text)
+  }
+  contentOfText.set(String(id), new WeakRef(content))
+}
+
+function inheritedFrom ({ topic, headers }: RawMessage): Content | undefined {
+  const id = headers?.[idHeader]
+  if (typeof id !== 'string') return contentOfId.get(id as Uint8Array)
+  const content = contentOfText.get(id)?.deref()
+  // In its own topic, the text is more likely a repeat by its original sender.
+  return content?.topic === topic ? undefined : content
+}
 
 /**
  * Removes the id that a message has inherited from a consumed one with another value or key. Otherwise all messages
@@ -14,8 +40,7 @@ export const contentOfId = new WeakMap<Uint8Array, { readonly key: Buffer | null
  */
 export function withoutInheritedId<Message> (given: Message): Message {
   const message = given as RawMessage
-  const id = message?.headers?.[idHeader]
-  const content = typeof id === 'object' ? contentOfId.get(id as Uint8Array) : undefined
+  const content = message?.headers === undefined ? undefined : inheritedFrom(message)
   if (content === undefined) return given
   if (isSame(message.value, content.value) && (message.key == null || isSame(message.key, content.key))) return given
   const { [idHeader]: _id, ...headers } = message.headers!

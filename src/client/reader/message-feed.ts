@@ -7,7 +7,7 @@ import type { ReceivedMessage } from './fetched-messages.ts'
 import { FinishedOffsets } from '../consumer/finished-offsets.ts'
 import { type FetcherOptions, PartitionFetcher, type PartitionStart, type Source } from './partition-fetcher.ts'
 import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.ts'
-import { contentOfId, idHeader } from '../producer/message-ids.ts'
+import { idHeader, noteConsumedId } from '../producer/message-ids.ts'
 
 export interface MessageBatch {
   readonly messages: readonly ConsumedMessage[]
@@ -104,7 +104,7 @@ export function messageOf (
   for (const { key } of list) if (isDelayHeader(key) && headers[key]) storedDelays.add(headers[key])
   const message = { topic, partition, offset, timestamp, key: asBuffer(key), value: asBuffer(value), headers }
   const id = list.length === 0 ? undefined : headers[idHeader]
-  if (id != null) contentOfId.set(id, { key: message.key, value: message.value })
+  if (id != null) noteConsumedId(id, message)
   if (list.length < 2 || Object.keys(headers).length === list.length) return message
   const repeated = [...Map.groupBy(list, ({ key }) => key)].filter(([, same]) => same.length > 1)
   return {

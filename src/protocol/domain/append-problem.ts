@@ -54,7 +54,10 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
   [ErrorCode.INVALID_RECORD, 'ringmq-delay-level is not from 1 to 18'],
   [ErrorCode.INVALID_RECORD, 'the delay exceeds the topic setting ringmq.delay.max, which is 40 days by default'],
   [ErrorCode.INVALID_RECORD, 'ringmq-delay-id is not a text of 1 to 255 bytes'],
-  [ErrorCode.DUPLICATE_RESOURCE, 'another pending message of this partition has the same ringmq-delay-id'],
+  [
+    ErrorCode.DUPLICATE_RESOURCE,
+    'another pending message of this partition has the same name (delayName, ringmq-delay-id); replace or cancel it'
+  ],
   [ErrorCode.POLICY_VIOLATION, 'too many messages are pending in this partition (ringmq.pending.max)'],
   [
     ErrorCode.MESSAGE_TOO_LARGE,

@@ -87,7 +87,9 @@ t.test('a consumed message keeps its id only if it is sent on unchanged', async 
   ]
   for (const change of changes) await producer.send({ ...consumed, ...change })
   await producer.send({ topic, value: 'c', headers: { ...consumed.headers } })
-  t.strictSame(await valuesIn(topic), ['paid', 'a', 'b', 'paid', 'c'])
+  const texts = { 'ringmq-id': String(consumed.headers['ringmq-id']) }
+  for (const value of ['paid', 'd']) await producer.send({ ...consumed, value, headers: texts })
+  t.strictSame(await valuesIn(topic), ['paid', 'a', 'b', 'paid', 'c', 'd'])
 })
 
 t.test('an id outranks the content', async t => {
