@@ -13,7 +13,7 @@ export function addMessageCommands (program: Command): void {
     'write messages: a text, the lines of a file, or the lines of stdin',
     [
       'produce demo hello --count 5',
-      'produce demo paid --key anna --header source=web --idempotency-key payment-17',
+      'produce demo paid --key anna --header source=web',
       'produce demo --file app.log --compression zstd',
       'produce demo < app.log'
     ],
