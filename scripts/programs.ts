@@ -159,6 +159,12 @@ export const trials: Readonly<Record<string, Program>> = {
     short: '--minutes 0 --cases kill-leader,partition-one,jobs-kills --messages 1000',
     needs: ['the right to mount', 'network namespaces']
   },
+  reminders: {
+    about: 'cancels half of 100,000 reminders with four kinds of client, through kills, pauses and added partitions',
+    command: 'test/system/kafka-clients/reminders/run.ts',
+    short: '--reminders 3000 --steps 3 --seconds 75',
+    needs: [...java, 'Python']
+  },
   'client-defaults': {
     about: 'cuts off and kills 20 leaders under four producers with their own defaults',
     command: 'test/system/kafka-clients/defaults/run.ts',
