@@ -57,6 +57,8 @@ export class BatchBuilder {
   signals: ImmediateCondition[] | undefined
   /** For ordered messages, the turn of each record. */
   turns: Turn[] | undefined
+  /** A topic drops no duplicates from a batch with delay headers, so such messages get batches of their own there. */
+  hasDelayHeaders = false
   #bytes: Buffer
   #at = batchHeaderBytes
   #count = 0

@@ -2,6 +2,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { type Bytes, isBytes, type RawMessage } from '../arguments.ts'
 import { RingMQError } from '../errors/error.ts'
+import { storedDelays } from './stored-delays.ts'
 
 export const idHeader = 'ringmq-id'
 
@@ -49,6 +50,15 @@ export function withoutInheritedId<Message> (given: Message): Message {
 
 const isSame = (given: Bytes | null, read: Buffer | null): boolean =>
   given === read || (isBytes(given) && read?.equals(typeof given === 'string' ? Buffer.from(given) : given) === true)
+
+/** Whether a header delays, cancels or releases a message. The broker drops no duplicates from a batch with one. */
+export function hasDelayHeader ({ headers }: RawMessage): boolean {
+  for (const name in headers) {
+    const acts = /^ringmq-(delay-(ms|level|hold-ms|cancel|release)|deliver-at)$/i.test(name)
+    if (acts && !storedDelays.has(headers[name] as object)) return true
+  }
+  return false
+}
 
 /** What the client has looked up about a topic. */
 interface Topic {

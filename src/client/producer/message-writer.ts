@@ -19,7 +19,7 @@ import {
   SendBatchError,
   type SentMessage
 } from './message-to-send.ts'
-import { duplicatesProblem, explainMissingTopic } from './message-ids.ts'
+import { duplicatesProblem, explainMissingTopic, hasDelayHeader } from './message-ids.ts'
 import type { BatchResponse } from './open-batch.ts'
 import { groupTurn } from '../ordered/group-turns.ts'
 import { PartitionChoice } from './partitioner.ts'
@@ -294,13 +294,16 @@ export class MessageWriter {
     const timestampMs = namedTimestamp(message, partitioner) ?? nowMs
     const block = headers === undefined ? undefined : this.#headers.fill(message)
     const accumulator = this.#options.accumulatorOf(topic, chosen)
+    const delays = block !== undefined && (topic.idTtlMs ?? 0) > 0 && hasDelayHeader(message)
     let queued = accumulator.filling
     if (
+      (queued.batch.hasDelayHeaders !== delays && queued.batch.count > 0) ||
       queued.batch.signals?.length === attachedConditionsMax || !queued.batch.append(key, value, timestampMs, block)
     ) {
       queued = accumulator.next()
       queued.batch.append(key, value, timestampMs, block)
     }
+    queued.batch.hasDelayHeaders = delays
     if (message[condition] !== undefined && actsIn(message[condition], topic)) {
       queued.batch.attach(message[condition])
     }

@@ -15,7 +15,7 @@ import {
   sendFields,
   transactionFields
 } from './message-to-send.ts'
-import { idHeader } from './message-ids.ts'
+import { hasDelayHeader, idHeader } from './message-ids.ts'
 import type { AnyPartitioner } from './producer-options.ts'
 import type { TransactionalMessage } from '../transactions/transaction.ts'
 
@@ -80,12 +80,7 @@ function withoutDelay (given: OutgoingMessage, partitioner: AnyPartitioner, fiel
   ) {
     throw invalidArgument('partitioner', partitioner, "'key', so that an idempotencyKey always reaches one partition")
   }
-  for (const name in message.headers) {
-    // The broker drops no duplicates from a batch with a delay header.
-    if (/^ringmq-(delay-(ms|level|hold-ms|cancel|release)|deliver-at)$/i.test(name)) {
-      throw fieldProblem('idempotencyKey', [])
-    }
-  }
+  if (hasDelayHeader(message)) throw fieldProblem('idempotencyKey', [])
   // Deduplication is per partition. `key` defaults to the idempotency key, so that duplicates share a partition.
   return { ...fieldsOf(message), key: message.key ?? id, headers: { ...message.headers, [idHeader]: id } }
 }

@@ -73,6 +73,22 @@ t.test('the key is refused in the calls for which a topic drops no duplicates', 
   t.strictSame(await valuesIn(topic), [])
 })
 
+t.test('the key also acts beside a message with a delay header', async t => {
+  const topic = await create('mixed', 'id')
+  const delayed = { topic, value: 'reminder', headers: { 'ringmq-delay-ms': '3600000' } }
+  await producer.sendBatch([payment(topic), delayed, payment(topic)])
+  await producer.send(payment(topic))
+  t.strictSame(await valuesIn(topic), ['paid'])
+})
+
+t.test('a consumed message can get a key although it was stored with a delay header', async t => {
+  await admin.createTopic({ name: 'mirror', config: { 'ringmq.delay': 'false' } })
+  await producer.send({ topic: 'mirror', value: 'old', headers: { 'ringmq-delay-ms': '3600000' } })
+  const copy = { ...(await read('mirror'))[0]!, topic: await create('copies', 'id'), idempotencyKey: 'a' }
+  await producer.sendBatch([copy, copy])
+  t.strictSame(await valuesIn('copies'), ['old'])
+})
+
 t.test('a consumed message keeps its id only if it is sent on unchanged', async t => {
   const [source, topic] = [await create('orders', 'id'), await create('lines', 'id')]
   await producer.send(payment(source))
