@@ -70,6 +70,25 @@ t.test('a consumer reads its other topics while one is missing', async t => {
   )
 })
 
+t.test("with start: 'latest', the next consumer reads a topic that has appeared since its group waited", async t => {
+  await Promise.all(
+    Object.entries(consumers).filter(([kind]) => kind !== 'share').map(async ([kind, start]) => {
+      const [first, second, topic] = [connect(t, broker), connect(t, broker), `${kind}-restart`]
+      const { errors } = begin(first, start, [topic])
+      const hasJoined = async () => (await second.admin().listGroups()).some(({ id }) => id === topic)
+      await until(async () => errors.length > 0 && await hasJoined(), `${kind} waits`)
+      await first.close()
+      await second.producer().sendBatch([
+        { topic, value: 'history', timestamp: Date.now() - 3_600_000 },
+        { topic, value: 'meanwhile' }
+      ])
+      const { seen } = begin(second, start, [topic])
+      await until(() => seen.length > 0, `${kind} reads what was sent meanwhile`)
+      t.strictSame(seen, ['meanwhile'])
+    })
+  )
+})
+
 t.test('close ends the wait, and a name that no topic can have is refused', async t => {
   for (const [name, start] of Object.entries({ ...consumers, ...others })) {
     const client = connect(t, broker)
@@ -87,7 +106,7 @@ t.test('the retries of a deleted topic go on, and do not bring it back', async t
   const options = { group: 'shop', topics: ['gone'], retries: 0, onError: () => {} }
   const [failing, letters] = [client.retryingConsumer(options), client.deadLetters({ topic: 'gone', group: 'shop' })]
   failing.forEach(() => Promise.reject(new Error('refused')))
-  await until(async () => (await Array.fromAsync(letters.list())).length > 0)
+  await until(async () => (await Array.fromAsync(letters.list()).catch(() => [])).length > 0)
   await failing.close()
   await client.admin().deleteTopic('gone')
   await letters.redrive({ all: true })

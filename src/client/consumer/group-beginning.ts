@@ -14,6 +14,9 @@
  * a topic and commit nothing there.
  *
  * The offsets of such a consumer are recognized by `ringmq-partitions` in their metadata.
+ *
+ * Without a pattern, only a group that has waited for a missing topic gets the note. The topic may appear before a
+ * member has committed there, so such a group starts its topics shortly before it was last active.
  */
 import { systemClock } from '../../base/clock.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
@@ -42,6 +45,8 @@ type Described = ResponseToRead<typeof describeGroups>['groups'][number]
 
 /** Brokers remove an empty group without offsets within about ten minutes. */
 const emptyGroupMsMax = 15 * 60_000
+/** How long a group may be active after a topic has appeared, without having committed there. */
+const discoveryMsMax = 60_000
 const namesShownMax = 20
 
 export class GroupBeginning {
@@ -69,9 +74,11 @@ export class GroupBeginning {
   /** Call it before the first join, so that members that start together do not count each other's commits. */
   async classify (found: readonly TopicInfo[]): Promise<void> {
     const { start, patterns } = this.#options
-    const old = start !== 'latest' || patterns.length === 0
+    const old = start !== 'latest'
       ? found
-      : await this.#coordinator.request(async connection => await this.#oldAmong(found, connection))
+      : await this.#coordinator.request(async connection =>
+        patterns.length === 0 ? await this.#oldNamed(found, connection) : await this.#oldAmong(found, connection)
+      )
     this.#old = new Map(old.map(topic => [topic.name, topic]))
   }
 
@@ -84,6 +91,12 @@ export class GroupBeginning {
     const request = { groupId: this.#options.group, memberId: '', topics: [], hasBegun: true }
     await this.#coordinator.request(async connection => await connection.request(offsetCommit, 8, request))
     this.#needsNote = false
+  }
+
+  async #oldNamed (found: readonly TopicInfo[], connection: Connection): Promise<readonly OldTopic[]> {
+    const { hasBegun, activeAtMs } = await this.#describe(connection)
+    this.#needsNote = !hasBegun && this.#options.topics.some(name => !found.some(topic => topic.name === name))
+    return hasBegun ? found.map(topic => ({ ...topic, sinceMs: activeAtMs - discoveryMsMax })) : found
   }
 
   async #oldAmong (found: readonly TopicInfo[], connection: Connection): Promise<readonly OldTopic[]> {
