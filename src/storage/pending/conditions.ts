@@ -202,9 +202,12 @@ export function keyHashAt (bytes: Uint8Array, keyAt: number): number {
   return length < 0 ? 0 : (murmur2(bytes.subarray(next, next + length)) >>> 1) + 1
 }
 
-/** Whether the slot is a cancel or release that has missed here, and has yet to be tried in the other partitions. */
+/**
+ * Whether the slot is a cancel or release that has missed here, and has yet to be tried in the other partitions. If its
+ * transaction commits during the search for its place, the miss can be stored after the token was cleared.
+ */
 export const isForwarded = (slots: PendingSlots, slot: number): boolean =>
-  slots.state(slot) === SlotState.condition && slots.rare(slot).attempts === 1
+  slots.state(slot) === SlotState.condition && slots.rare(slot).attempts === 1 && slots.rare(slot).token !== 0
 
 /** A pending message can ask to cancel or release another one. Returns that request, if this message has one. */
 export function carriedConditionOf ({ optional }: PendingSlots, slot: number): Condition | undefined {

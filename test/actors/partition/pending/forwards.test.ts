@@ -170,3 +170,24 @@ t.test('a broker of the last release forwards a cancel, which spares other keys 
   }
   await done(cluster)
 })
+
+t.test('a client commits without waiting for its cancel, which is settled all the same', async t => {
+  const { cluster, leader } = await setUp()
+  cluster.write(leader, { records: [cancel, record(null, { cancel: 'b' })] })
+  cluster.join(leader, 1)
+  const { correlation } = await nextRequest(cluster, leader)
+  cluster.links.delayMs = () => 10
+  cluster.mark(leader, 1)
+  await cluster.run(5)
+  // The entries that the leader writes before and after it applies the commit reach the followers together.
+  cluster.links.lose = ({ from }) => from === leader.member
+  const results = [Tried.missed, Tried.unsettled]
+  leader.tell({ kind: 'signals-tried', correlation, errorCode: ErrorCode.NONE, results })
+  await cluster.run(50)
+  cluster.links.lose = () => false
+  await cluster.even()
+  await reply(cluster, leader, Tried.missed)
+  await cluster.run(500)
+  t.same(leader.told.filter(isForward), [], 'no request without a place or key is left, which others would refuse')
+  await done(cluster)
+})
