@@ -1,5 +1,6 @@
 /** The dialogs that send a message. */
 import type { VNode } from 'preact'
+import { isDelayHeader } from '../../../../protocol/domain/delay-headers.ts'
 import type { Bytes } from '../../../api/schemas/common.ts'
 import type { Message, Sent } from '../../../api/schemas/messages.ts'
 import { Action, onTopic, useRight } from '../../components/action.tsx'
@@ -114,6 +115,8 @@ export function headersIn ({ headers }: Values): Array<{ name: string, value: st
 
 export function Resend ({ topic, message }: { topic: string, message: Message }): VNode {
   const same = (bytes: Bytes | null) => bytes === null ? null : bytes.text ?? { base64: bytes.base64! }
+  // A stored delay header would delay the copy, or cancel a newer message.
+  const copied = message.headers.filter(({ name }) => !isDelayHeader(name))
   return <Action
     title='Resend the message'
     submit='Send copy'
@@ -124,9 +127,7 @@ export function Resend ({ topic, message }: { topic: string, message: Message })
           messages: [{
             key: same(message.key),
             value: tombstone === undefined ? same(message.value) : null,
-            headers: headers === undefined
-              ? []
-              : message.headers.map(({ name, value }) => ({ name, value: same(value) })),
+            headers: headers === undefined ? [] : copied.map(({ name, value }) => ({ name, value: same(value) })),
             // Send the copy to the original's partition, so that messages with this key stay in order. Hashing the key
             // could pick another partition, because the original's producer may map keys to partitions differently.
             partition: target === topic ? message.partition : undefined,
