@@ -75,6 +75,7 @@ for (const version of [2, 1]) {
 t.test('without retries a failure is final, also of a message that brings headers of its own', async t => {
   const broker = await openBroker(t)
   const client = connect(t, broker)
+  await client.admin().createTopic({ name: 'orders', config: { 'ringmq.delay': 'false' } })
   const delayHeaders = { 'ringmq-delay-ms': 'long', 'ringmq-delay-cancel': 'order-17' }
   const headers = { ...delayHeaders, 'ringmq-dlq-attempts': '7', 'ringmq-dlq-topic': 'others', more: null }
   await client.producer({ transactionalId: 'shop' }).transaction(tx => {
