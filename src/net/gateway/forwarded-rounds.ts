@@ -66,7 +66,9 @@ export class ForwardedRounds {
   async #round (topicId: TopicId, all: ForwardConditions['signals']) {
     const { metadata } = this.#gateway
     const topic = metadata.byId(topicId)
-    const results = all.map((): number => topic === undefined ? Tried.unsettled : Tried.missed)
+    // A new leader's broker may not have heard of an added partition yet.
+    const isKnown = (partition = 0): boolean => partition < (topic?.partitions.length ?? 0)
+    const results = all.map(({ place }): number => isKnown(place?.partition) ? Tried.missed : Tried.unsettled)
     const places = all.map((): NamePlace | undefined => undefined)
     const ask = async (partition: number): Promise<void> => {
       const asked = [...all.entries()].filter(([, { from, place }]) =>
