@@ -7,7 +7,7 @@
  *
  *   --reminders N  default 100000
  *   --steps N      default 12
- *   --seconds N    when the reminders are due; default 200. A later cancellation promises nothing
+ *   --seconds N    when the reminders are due; default 300. A later cancellation promises nothing
  */
 import assert from 'node:assert/strict'
 import { mkdtempDisposable } from 'node:fs/promises'
@@ -27,7 +27,7 @@ const { values } = parseArgs({
   options: {
     reminders: { type: 'string', default: '100000' },
     steps: { type: 'string', default: '12' },
-    seconds: { type: 'string', default: '200' }
+    seconds: { type: 'string', default: '300' }
   }
 })
 const [count, steps] = [wholeNumber(values.reminders), wholeNumber(values.steps)]
