@@ -115,7 +115,7 @@ t.test('a batch with a wrong header is refused, and nothing of it is stored', as
 
 t.test('a topic without delays stores such headers as any other', async t => {
   const client = await openClient(t, await openBroker(t))
-  await createTopic(client, 'orders')
+  await createTopic(client, 'orders', 1, { 'ringmq.delay': 'false' })
   t.match(await append(client, 'orders', 0, buildBatch({ records: [later('a', 3_600_000)] })), {
     errorCode: 0,
     baseOffset: 0

@@ -127,7 +127,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     found: /has other slots than its log says/
   },
   'an own id is given out before the log of earlier leaders is known': {
-    changes: change('intake.ts', 'if (!isReady) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)', ''),
+    changes: change('intake.ts', '(hasNames && !isReady) || ', ''),
     scenario: 'an own id',
     found: /has the own id of another message/
   },
