@@ -32,7 +32,7 @@ t.test('the command line creates the default number of replicas', async t => {
 t.test('of several instances that ensure a topic, one creates it, and none changes it', async t => {
   const admins = Array.from(brokers.running.values(), broker => connect(t, broker).admin())
   t.same((await Promise.all(admins.map(admin => admin.ensureTopic({ name: 'once' })))).sort(), [false, false, true])
-  t.equal(await admins[0]!.ensureTopic({ name: 'once', partitions: 5 }), false)
+  await t.rejects(admins[0]!.ensureTopic({ name: 'once', partitions: 5 }), { code: 'INVALID_CONFIG' })
   t.equal((await admins[0]!.getTopicInfo('once')).partitions.length, 1)
   await t.rejects(admins[0]!.ensureTopic({ name: 'wide', replicas: 4 }), { code: 'INVALID_REPLICATION_FACTOR' })
 })

@@ -12,6 +12,7 @@ import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { beforeDeadline, hasTimeToRetry, isRetriable, retryDelayMs } from '../deadlines.ts'
 import { topicError } from '../errors/broker-error.ts'
 import { Accumulators, SerialAccumulator } from '../producer/accumulator.ts'
+import { RingMQError } from '../errors/error.ts'
 import { sleep } from '../timers.ts'
 
 export interface Searched {
@@ -87,7 +88,9 @@ export class NameSearch {
     const { cluster } = this.#router
     const places = names.map((): Array<[partition: number, offset: number]> => [])
     const done = new Set<number>()
-    let failure: unknown = topicError(topic.name, ErrorCode.REQUEST_TIMED_OUT, 'not all partitions have replied')
+    let failure: unknown = new RingMQError('TIMEOUT', `not all partitions of ${topic.name} have replied`, {
+      canRetry: true
+    })
     let hasGrown = false
     const ask = async (node: number, indexes: readonly number[]): Promise<void> => {
       const messages = names.map(ownId => ({ ownId }))

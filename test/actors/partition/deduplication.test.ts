@@ -50,8 +50,13 @@ t.test('by content, an id counts only once all brokers agree on that', async t =
   const dedup = new Deduplication(byContent)
   t.match(dedup.take(batchOf([withId('a', 'paid'), withId('b', 'paid')]), 0, nowMs), { count: 1 })
   dedup.configure({ ...byContent, prefersId: true })
-  t.equal(dedup.take(batchOf([withId('c', 'paid'), withId('d', 'paid')]), 2, nowMs), undefined)
-  t.match(dedup.take(batchOf([withId('c', 'other'), { value: 'paid' }]), 4, nowMs), { count: 2 })
+  t.equal(dedup.take(batchOf([{ value: 'new' }, withId('c', 'new'), withId('d', 'new')]), 2, nowMs), undefined)
+  const restored = new Deduplication(dedup.config)
+  restored.restore(dedup.snapshot(5))
+  for (const one of [dedup, restored]) {
+    t.match(one.take(batchOf([withId('c', 'other'), withId('a', 'paid')]), 5, nowMs), { count: 2 }, 'both are known')
+    t.equal(one.take(batchOf([withId('e', 'new')]), 5, nowMs), undefined)
+  }
 })
 
 t.test('what is there is left out, and the rest keeps its offsets but for the last', async t => {

@@ -52,6 +52,7 @@ const space = 0x20
 /** The maximum decompressed size of a batch. The records that remain after deduplication are stored uncompressed. */
 const unpackedBytesMax = 16 * 1024 * 1024
 const noView = new DataView(new ArrayBuffer(0))
+const contentHash = new Uint32Array(4)
 
 export interface DedupConfig {
   /** Identifies a message by its header `ringmq-id`, by its key and value, or by {@link letterFenceHeader}. */
@@ -76,7 +77,7 @@ export interface Repeated {
   readonly original: { readonly baseOffset: number, readonly lastOffset: number } | undefined
 }
 
-export type DedupSnapshot = readonly [by: string, messages: Uint8Array]
+export type DedupSnapshot = readonly [by: string, messages: Uint8Array, idsFrom?: number]
 
 export class Deduplication {
   #config: DedupConfig
@@ -95,6 +96,10 @@ export class Deduplication {
   #sinceOffset = 0
   #firstOffset = -1
   #lastOffset = -1
+  /** The offset from which `prefersId` has applied. Earlier messages are known only by their content. */
+  #idsFrom = Infinity
+  /** Whether the record that was hashed last has an id that outranks its content. */
+  #isIdPreferred = false
 
   constructor (config: DedupConfig) {
     this.#config = config
@@ -174,12 +179,14 @@ export class Deduplication {
   /** Serializes what is remembered of the messages before the given offset. Returns undefined if there are none. */
   snapshot (below: number): DedupSnapshot | undefined {
     const messages = this.#table.toBytes(below)
-    return messages.length === 0 ? undefined : [this.#config.by, messages]
+    if (messages.length === 0) return undefined
+    return this.#idsFrom < below ? [this.#config.by, messages, this.#idsFrom] : [this.#config.by, messages]
   }
 
   /** Replaces the table with the snapshot's, or with an empty one if `snapshot` is undefined. */
   restore (snapshot: DedupSnapshot | undefined): void {
     this.#table = new MessageTable(this.#config.messagesMax)
+    this.#idsFrom = snapshot?.[2] ?? Infinity
     if (snapshot?.[0] === this.#config.by) this.#table.addBytes(snapshot[1])
   }
 
@@ -215,6 +222,7 @@ export class Deduplication {
     // This header field holds the batch's arrival time if the broker sets the timestamps or the records have none.
     const arrivalMs = maxTimestampOf(batch, 0)
     const hasOwnTimes = !isLogAppendTime(batch, 0)
+    if (this.#config.prefersId === true) this.#idsFrom = Math.min(this.#idsFrom, offset)
     this.#kept.length = 0
     this.#newestMs = this.#firstOffset = this.#lastOffset = -1
     let at = 0
@@ -226,7 +234,7 @@ export class Deduplication {
       if (!(delta >= 0 && delta <= lastDelta)) throw new RecordError('record outside its batch')
       at = parts.end
       const isKnown = this.#hashRecord(payload)
-      const place = isKnown && nowMs !== undefined ? table.find(this.#hash) : -1
+      const place = isKnown && nowMs !== undefined ? this.#findOriginal() : -1
       if (
         place >= 0 && table.offsetAt(place) >= this.#sinceOffset && this.#isWithin(table.timeAt(place), timeMs) &&
         nowMs! - table.timeAt(place) <= this.#config.ttlMs
@@ -243,6 +251,14 @@ export class Deduplication {
     if (at !== payload.length) throw new RecordError('more bytes than records')
   }
 
+  #findOriginal (): number {
+    const place = this.#table.find(this.#hash)
+    if (place >= 0 || !this.#isIdPreferred || this.#idsFrom === 0) return place
+    hash128(this.#view, this.#parts.keyAt, this.#parts.headersAt, contentHash)
+    const earlier = this.#table.find(contentHash)
+    return earlier >= 0 && this.#table.offsetAt(earlier) < this.#idsFrom ? earlier : -1
+  }
+
   #isWithin (a: number, b: number): boolean {
     return Math.abs(a - b) <= this.#config.ttlMs
   }
@@ -252,8 +268,9 @@ export class Deduplication {
     const { keyAt, headersAt } = this.#parts
     this.#sinceOffset = 0
     const { by, prefersId } = this.#config
+    this.#isIdPreferred = prefersId === true && this.#hashId(payload, headersAt)
     if (by !== 'content') return this.#hashId(payload, headersAt)
-    if (prefersId !== true || !this.#hashId(payload, headersAt)) hash128(this.#view, keyAt, headersAt, this.#hash)
+    if (!this.#isIdPreferred) hash128(this.#view, keyAt, headersAt, this.#hash)
     return true
   }
 
