@@ -46,6 +46,9 @@ const untilBroker = async (holds: () => Promise<boolean>): Promise<void> =>
 const consuming = (way: WayName, options: Partial<GroupOptions> = {}): Cell => async stage => {
   const { t, address, name, client, isFrozen } = stage
   const scene = new Scene(t, address, name, way)
+  if (isFrozen && options.groupProtocol === 'consumer') {
+    await scene.observer.admin().alterGroup(name, { 'consumer.session.timeout.ms': '6000' })
+  }
   const { ended } = await scene.held(client, { ...options, ...isFrozen && { sessionTimeout: 6000 } })
   const work = async (): Promise<void> => {
     scene.release()
