@@ -7,6 +7,7 @@ import type { Locator } from 'playwright-core'
 import t, { type Test } from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { blockGroup } from '../../broker/monitor/blocked-group.ts'
+import { lettersSoFar } from '../../support/dead-letters.ts'
 import { eventually, until } from '../../support/until.ts'
 import { needsChromium, phone, Tab } from './kit.ts'
 import { openScene, type Scene } from './scene.ts'
@@ -45,14 +46,14 @@ const tasks: Record<string, Task> = {
     })
   },
 
-  async 'is warned when added partitions end deduplication' (t, { tab, client }) {
+  async 'must force added partitions that would end deduplication' (t, { tab, client }) {
     await client.admin().createTopic({ name: 'imports', partitions: 1, config: { 'ringmq.dedup': 'id' } })
+    await client.producer().send({ topic: 'imports', value: 'row', idempotencyKey: 'a' })
     await tab.go('Topics', 'imports', 'Partitions', 'Add partitions')
-    await tab.action.getByRole('button', { name: 'Add', exact: true }).click()
-    const warning = tab.page.getByRole('dialog', { name: 'Warning' })
-    await checkText(t, warning, 'The topic now has 2 partitions', 'deduplication in topic imports misses')
-    await tab.audit()
-    await warning.getByRole('button', { name: 'Close' }).click()
+    await t.rejects(tab.submit('Add'), /deduplication would miss/)
+    await tab.action.getByLabel(/^Force it/).check()
+    await tab.control('Add', tab.action).click()
+    await until(async () => (await client.admin().getTopicInfo('imports')).partitions.length === 2)
   },
 
   async 'finds one message among a million' (t, { tab, client, createTopic, flood }) {
@@ -323,8 +324,7 @@ const tasks: Record<string, Task> = {
     await createTopic('payments')
     const errors = ['card 17 was declined', 'the bank is closed', 'card 4711 was declined']
     await client.producer().sendBatch(errors.map(value => ({ topic: 'payments', value })))
-    const letters = client.deadLetters({ topic: 'payments', group: 'billing' })
-    const dead = async () => (await Array.fromAsync(letters.list())).map(({ value }) => String(value))
+    const dead = async () => (await lettersSoFar(client, 'billing', 'payments')).map(({ value }) => String(value))
     const paid = new Set<string>()
     let isMended = false
     const consumer = client.retryingConsumer({ group: 'billing', topics: ['payments'], retry: { maxRetries: 0 } })
