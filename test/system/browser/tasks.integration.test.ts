@@ -50,6 +50,7 @@ const tasks: Record<string, Task> = {
     await client.admin().createTopic({ name: 'imports', partitions: 1, config: { 'ringmq.dedup': 'id' } })
     await client.producer().send({ topic: 'imports', value: 'row', idempotencyKey: 'a' })
     await tab.go('Topics', 'imports', 'Partitions', 'Add partitions')
+    tab.expectError(/status of 4\d\d .*\/imports\/partitions$/)
     await t.rejects(tab.submit('Add'), /deduplication would miss/)
     await tab.action.getByLabel(/^Force it/).check()
     await tab.control('Add', tab.action).click()

@@ -64,7 +64,9 @@ const breaks: Readonly<Record<string, Break>> = {
 }
 
 /** The options of the changed pages that need any, as in the release's own tests. */
-const options: Readonly<Record<string, GuideOptions>> = {}
+const options: Readonly<Record<string, GuideOptions>> = {
+  'docs/guides/webhooks.md': { replace: { 'node_modules/ringmq': withoutRelease ? '' : openRelease().root } }
+}
 
 /** What has changed but needs what this test lacks, such as Java or an earlier page, with the reason why it still works. */
 const notRun: Readonly<Record<string, string>> = {
@@ -76,7 +78,9 @@ const notRun: Readonly<Record<string, string>> = {
   'docs/security/clients.md': "with the step, its commands are those of today's page",
   'docs/guides/consumer-groups.md': 'its commands are unchanged, and one no longer prints when the offsets expire',
   'docs/guides/from-kafka.md': "today's page only leaves out offsets.retention_minutes, which works as before",
-  'docs/guides/python.md': "today's page only leaves out librdkafka's check.crcs, which the broker does not see"
+  'docs/guides/go.md': "today's page only leaves out ringmq.delay=true, which works as before",
+  'docs/guides/java.md': "today's page only leaves out ringmq.delay=true, which works as before",
+  'docs/guides/python.md': "today's page only leaves out ringmq.delay=true and librdkafka's check.crcs"
 }
 
 const guides = ['README.md', 'docs/tour.md', 'docs/guides/*.md', 'docs/security/*.md']
