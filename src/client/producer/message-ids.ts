@@ -17,10 +17,13 @@ const contentOfId = new WeakMap<Uint8Array, Content>()
 /** The same for the latest ids as text, for programs that convert headers to strings. It keeps no message alive. */
 const contentOfText = new Map<string, WeakRef<Content>>()
 const textsMax = 20_000
+/** The longest idempotency key. Other clients can send a header of any length. */
+const textBytesMax = 255
 
 export function noteConsumedId (id: Buffer, { topic, key, value }: Content): void {
   const content = { topic, key, value }
   contentOfId.set(id, content)
+  if (id.length > textBytesMax) return
   if (contentOfText.size === textsMax) {
     for (const text of contentOfText.keys().take(textsMax / 2)) contentOfText.delete(text)
   }
