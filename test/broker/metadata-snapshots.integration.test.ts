@@ -31,10 +31,11 @@ t.test("a returning broker installs the leader's snapshot, and each restarts fro
     'all hold both'
   )
   await brokers.stop(2)
-  const before = (await files(brokers, 2, '.log')).at(-1)!
   // The stopped broker may have been the controller. A creation waits until its successor accepts changes.
   await createTopic(client, 'later')
   t.equal(await deleteTopic(client, 'gone'), 0)
+  // The stopped broker's own last segment would not do: if that is full, the next one continues its log without a gap.
+  const before = [...await files(brokers, 0, '.log'), ...await files(brokers, 1, '.log')].toSorted().at(-1)!
   await until(async () => {
     await createTopic(client, 'busy')
     await deleteTopic(client, 'busy')
