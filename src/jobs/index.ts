@@ -21,6 +21,8 @@ export type { JobToPut, PutOptions } from './queue/arguments.ts'
 export type { EmptyOptions } from './queue/emptying.ts'
 export type { Flow, FlowChild, Limits, ScheduledJob } from './queue/feature-arguments.ts'
 export type { Job } from './job.ts'
+export type { JobRecord, RawJobRecord, TaskJob } from './job-record.ts'
+export type { RecordState } from '../protocol/domain/record-states.ts'
 export { JobQueue } from './job-queue.ts'
 export type {
   JobQueueOptions,
@@ -43,7 +45,7 @@ export type { RedisStorageOptions } from './redis/storage.ts'
 export { SQLiteStorage } from './sqlite/storage.ts'
 export type { SQLiteStorageOptions } from './sqlite/storage.ts'
 export type { JobCounts, JobStorage, NewJob, Outcome } from './storage/storage.ts'
-export type { JobInfo, JobKey, JobState, StoredJob } from './storage/stored-job.ts'
+export type { FinishedJob, JobInfo, JobKey, JobState, StoredJob, StoredRecord } from './storage/stored-job.ts'
 export type {
   AddedJob,
   Cancellation,

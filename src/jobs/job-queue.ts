@@ -470,7 +470,7 @@ export class JobQueue {
     }
     return await this.#core.call(async () => {
       await this.#core.storage.sweep([topic])
-      if (state === 'failed') return await withFeature(this.#core.storage, 'control').failed(topic, count)
+      if (state === 'failed') return await withFeature(this.#core.storage, 'control').failed!(topic, count)
       return await this.#core.storage.first(topic, state, count)
     }, reads.all)
   }

@@ -36,6 +36,7 @@ export type RingMQErrorCode =
   'CANCELLED' |
   'TOO_MANY_ATTEMPTS' |
   'RESULT_DROPPED' |
+  'IDEMPOTENCY_KEY_USED' |
   'LISTENER_FAILED' |
   'BACK_OFF_FAILED' |
   'QUEUE_FULL' |
@@ -97,7 +98,8 @@ export type RingMQErrorCode =
  * | `NOT_RESERVED` | the job's time to run (TTR) expired, so another worker may have it; or it was cancelled |
  * | `CANCELLED` | the job of a running handler was cancelled; this is the reason of its signal |
  * | `TOO_MANY_ATTEMPTS` | a job was started repeatedly, but never finished or failed |
- * | `RESULT_DROPPED` | a job is complete, but its handler's return value is too large or cannot be serialized |
+ * | `RESULT_DROPPED` | a job is complete, but its result was too large, could not be serialized, or was evicted |
+ * | `IDEMPOTENCY_KEY_USED` | a job with the same idempotency key has another value |
  * | `LISTENER_FAILED` | `onGiveUp` or a listener of a task threw the `cause`; the outcome stands |
  * | `BACK_OFF_FAILED` | a task's `backOff` function gave no valid delay, so the job waits for the default one |
  * | `QUEUE_FULL` | the storage accepts no more jobs |

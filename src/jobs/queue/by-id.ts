@@ -7,7 +7,7 @@ import type { Job } from '../job.ts'
 import { QueueCore } from './queue-core.ts'
 import { withFeature } from './support.ts'
 import { currentHandler } from '../stopping.ts'
-import type { JobStorage, Outcome, JobInfo } from '../storage/storage.ts'
+import { isUnfinished, type JobStorage, type Outcome, type JobInfo } from '../storage/storage.ts'
 import type { StoredChild } from '../storage/storage-features.ts'
 
 const deleted: Outcome = { to: 'deleted' }
@@ -15,10 +15,14 @@ const unreserved = 'delayed or ready or buried'
 
 /** Returns a job. If its delay or reservation has expired, a sweep first brings its state up to date. */
 export async function findJob (storage: JobStorage, id: number): Promise<JobInfo | undefined> {
-  const job = await storage.find(checkedId(id))
+  const find = async (): Promise<JobInfo | undefined> => {
+    const job = await storage.find(checkedId(id))
+    return job !== undefined && isUnfinished(job) ? job : undefined
+  }
+  const job = await find()
   if (job === undefined || job.state === 'ready' || job.state === 'buried' || job.remainingMs > 0) return job
   await storage.sweep([job.topic])
-  return await storage.find(id)
+  return await find()
 }
 
 /** Completes the job if the caller is the worker that reserved it, and otherwise cancels it. */

@@ -57,7 +57,7 @@ async function list (core: QueueCore, topic: string, state: EmptyOptions['state'
   let cursor: string | undefined
   do {
     // Every job contains the empty text. Unlike `first`, a search also returns blocked jobs.
-    const page = await storage.search(topic, { text: '', state: state === 'blocked' ? 'delayed' : state, cursor })
+    const page = await storage.search(topic, { text: '', state, cursor })
     for (const job of page.jobs) {
       const actual = job.isBlocked === true ? 'blocked' : job.state
       if (actual !== 'reserved' && actual === (state ?? actual)) listing.set(job.id, job.parent)

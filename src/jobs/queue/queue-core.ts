@@ -47,6 +47,8 @@ export class QueueCore {
   readonly waiters: StatusWaiters
   /** Polls whether running jobs were cancelled. It is separate from the polls for `waitFor`, which may be slow. */
   readonly cancellations: StatusPolls | undefined
+  /** These are called whenever the storage has failed to connect, before its calls fail. */
+  readonly connectionListeners = new Set<(error: RingMQError) => void>()
   /** Whether the first call opens the storage, instead of failing with `NOT_STARTED`. */
   startsOnDemand = false
   /** Whether this queue has set limits or debounced a job. If so, finishing any job may allow another to start. */
@@ -72,6 +74,7 @@ export class QueueCore {
     this.workers = new WaitingWorkers(storage, hold, job => this.#releaseJob(job))
     this.waiters = new StatusWaiters(storage)
     this.cancellations = storage.cancel && new StatusPolls(storage)
+    storage.onConnectionFailed?.(error => this.connectionListeners.forEach(listener => listener(error)))
     storage.onPartlyDown?.(() => this.#order.stopWaitingFor(anyPut))
   }
 

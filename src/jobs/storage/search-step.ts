@@ -1,17 +1,18 @@
 /** Searches a topic's jobs in steps, so that the storage serves other calls in between. */
 import { nextTurn } from '../../base/host/real-timers.ts'
 import { jobMatcher, searchBounds } from '../../protocol/domain/job-search.ts'
-import type { JobInfo } from './storage.ts'
+import { isUnfinished, type JobInfo, recordStateOf, type StoredRecord } from './storage.ts'
 import type { JobSearch, SearchPage } from './storage-control.ts'
 
 const foundBytesMax = 64 * 2 ** 20
+const noBody = Buffer.alloc(0)
 
 /** Reads search pages until it has `limit` jobs or `foundBytesMax` bytes of bodies. Returns the jobs sorted by id. */
 export async function searchAll (limit: number, step: (cursor?: string) => Promise<SearchPage>): Promise<JobInfo[]> {
   const found = new Map<number, JobInfo>()
   let bytes = 0
   for (let page = await step();; page = await step(page.cursor)) {
-    for (const job of page.jobs) {
+    for (const job of page.jobs.filter(isUnfinished)) {
       found.set(job.id, job)
       bytes += job.body.length
     }
@@ -24,16 +25,16 @@ export async function searchAll (limit: number, step: (cursor?: string) => Promi
 
 /**
  * Returns one page of a search: the matches among a limited number of jobs, and the cursor at which to continue.
- * @param candidates  the topic's unfinished jobs after the cursor, by ascending id
+ * @param candidates  the topic's jobs after the cursor, by ascending id
  */
-export function searchStep (candidates: Iterable<JobInfo>, search: JobSearch): SearchPage {
+export function searchStep (candidates: Iterable<StoredRecord>, search: JobSearch): SearchPage {
   const matches = matching(search)
-  const jobs: JobInfo[] = []
+  const jobs: StoredRecord[] = []
   let count = 0
   let bytes = 0
   for (const job of candidates) {
     if (matches(job)) jobs.push(job)
-    bytes += job.body.length
+    bytes += (job.body?.length ?? 0) + (isUnfinished(job) ? 0 : job.result?.length ?? 0)
     if (++count === searchBounds.stepJobsMax || bytes >= searchBounds.stepBytesMax) {
       return { jobs, cursor: String(job.id) }
     }
@@ -42,7 +43,9 @@ export function searchStep (candidates: Iterable<JobInfo>, search: JobSearch): S
 }
 
 /** Returns a test for the jobs that a search finds. */
-export function matching ({ text, state }: JobSearch): (job: JobInfo) => boolean {
+export function matching ({ text = '', state, key, withFinished }: JobSearch): (job: StoredRecord) => boolean {
   const matches = jobMatcher(text)
-  return job => (state ?? job.state) === job.state && matches(job.body, job.lastError)
+  return job =>
+    (withFinished === true || isUnfinished(job)) && (state === undefined || state === recordStateOf(job)) &&
+    (key === undefined || key === job.key) && (text === '' || matches(job.body ?? noBody, job.lastError))
 }

@@ -1,7 +1,8 @@
 /** The optional features with which programs control jobs and schedules after they have put them. */
+import type { RecordState } from '../../protocol/domain/record-states.ts'
 import type { NewJob } from './new-job.ts'
 import type { ChildFailurePolicy, NewFlowJob, NewSchedule, JobScheduleInfo } from './storage-features.ts'
-import type { JobState, JobInfo } from './stored-job.ts'
+import type { JobInfo, StoredRecord } from './stored-job.ts'
 
 /** The result of a put. */
 export interface AddedJob {
@@ -13,19 +14,23 @@ export interface AddedJob {
 /** The result of cancelling a job. With `finished` (it had already ended) or `unknown`, nothing has changed. */
 export type Cancellation = 'cancelled' | 'finished' | 'unknown'
 
-/** A request for one page of a text search through a topic's jobs. */
+/** A request for one page of a topic's jobs. A job must meet all conditions that are given. */
 export interface JobSearch {
   /** The text that a job's body or last error must contain, in upper or lower case. */
-  readonly text: string
-  /** Only jobs in this state match. Jobs that wait for other jobs count as delayed. */
-  readonly state?: JobState | undefined
+  readonly text?: string | undefined
+  /** The job's exact state. So `delayed` leaves out the blocked jobs, and `failed` the buried ones. */
+  readonly state?: RecordState | undefined
+  /** The job's fairness key. Only a storage with limits receives it. */
+  readonly key?: string | undefined
+  /** Whether finished jobs that are kept can match too, with any `state` or none; false by default. */
+  readonly withFinished?: boolean | undefined
   /** The cursor from the previous page. It is omitted for the first page. */
   readonly cursor?: string | undefined
 }
 
 /** One page of the results of a search. It may be empty even if more pages follow. */
 export interface SearchPage {
-  readonly jobs: JobInfo[]
+  readonly jobs: StoredRecord[]
   /** Where the search continues. It is omitted at the end. */
   readonly cursor?: string | undefined
 }
@@ -33,10 +38,12 @@ export interface SearchPage {
 /**
  * Cancelling, pausing and searching jobs. A storage with this feature also supports flows, and follows these rules:
  *
- * - A put with a `debounceId` always stores a new job. In the same atomic change, it cancels the topic's delayed, ready
- *   or blocked job with that id. While a job with the id is reserved, the new one is blocked, and its delay counts from
- *   the put. If that reservation is released or expires, its job is cancelled in favour of the blocked one. A job loses
- *   its debounce id when it is buried or finishes, and is then returned with `wasDebounced` whenever it is buried.
+ * - A put with a `debounceId` replaces the topic's *ready* job with that id in place. The job keeps its id, and with
+ *   that its place in the order. Everything else is as for a new job: its body, options, delay, attempts and error.
+ * - Otherwise the put stores a new job, and in the same atomic change cancels the delayed, blocked or buried job with
+ *   the debounce id. While a job with the id is reserved, the new one is blocked, and its delay counts from the put. If
+ *   that reservation is released, buried or expires, its job is cancelled in favour of the blocked one. So an older
+ *   revision never runs after a newer one. A job holds its debounce id until it finishes.
  * - A job with `keepFailedMs` is cancelled, as by `cancel`, once it has been buried for that long. A sweep of its topic
  *   does that at once, and sweeps of other topics do it eventually. A kick ends the period, and the next burial starts
  *   a new one.
@@ -67,10 +74,11 @@ export interface ControlStorage {
   /** Returns whether a topic is paused. */
   isPaused(topic: string): Promise<boolean>
   /** Returns up to `count` blocked jobs that have a buried descendant, and at least one if any exists. */
-  failed(topic: string, count: number): Promise<JobInfo[]>
+  failed?(topic: string, count: number): Promise<JobInfo[]>
   /**
-   * Returns one page of a search. It examines about 1,000 unfinished jobs or 4 MiB, so that it holds up no other call.
-   * A job that matches throughout the search is returned on at least one page, in any order.
+   * Returns one page of a search. It examines about 1,000 jobs or 4 MiB, so that it holds up no other call, and its cost
+   * does not grow with the number of stored jobs. A `key` or `state` with few jobs needs few pages. A job that matches
+   * throughout the search is returned on one page, by ascending id if the storage can do that cheaply.
    */
   search(topic: string, search: JobSearch): Promise<SearchPage>
 }

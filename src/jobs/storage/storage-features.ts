@@ -5,6 +5,7 @@
  */
 import type { Timing } from '../../protocol/domain/schedules/timing.ts'
 import type { NewJob } from './new-job.ts'
+import type { JobKey } from './stored-job.ts'
 
 /**
  * The states that `status` and `waitFor` report.
@@ -39,12 +40,13 @@ export interface StoredStatus {
 /**
  * Results and progress.
  *
- * - Completing a job with `keepMs` replaces its body with its result. The job is then *finished*: only `status` and
- *   `children` show it, `finish` and `extend` return false, and it still holds its `uniqueId`.
+ * - Completing a job with `keepMs` stores its result, which may replace its body. The job is then *finished*: `first`
+ *   and `counts` leave it out, `finish` and `extend` return false, and it still holds its `uniqueId`.
  * - A finished job is removed `keepMs` after it finished. From that moment its status is `unknown` and its `uniqueId`
  *   is free, even before a sweep has run.
- * - Beyond the storage's budget, the oldest results are removed early, so that a new one lasts until it is read. If
- *   that frees too little, the job finishes with `isResultDropped`. A completion never fails for lack of space.
+ * - Beyond the storage's budget, the oldest results lose their bytes and get `isResultDropped`, so that a new one lasts
+ *   until it is read. Only when no such bytes are left are finished jobs removed early, with their keys. If that frees
+ *   too little, the job finishes with `isResultDropped`. A completion never fails for lack of space.
  * - Deleting a job with `keepMs` without a token finishes it as cancelled, and frees its `uniqueId` at once.
  */
 export interface ResultStorage {
@@ -54,9 +56,15 @@ export interface ResultStorage {
    * @param waiting  if the storage can wait, the call waits while the job is `pending`, until this signal is aborted.
    *   It then returns `pending`, which it may also do earlier. Other storages ignore the signal, and the queue polls
    *   them.
-   * @param topic  the job's topic if the queue knows it, which may save a search
+   * @param topic  if it is given, a job of another topic is `unknown`
    */
   status(id: number, waiting?: AbortSignal, topic?: string): Promise<StoredStatus>
+  /**
+   * Removes a finished job before its time, which frees its `uniqueId`. It works while the storage is full.
+   *
+   * @returns false if there is no such finished job, or its flow still needs it
+   */
+  forget?(job: JobKey): Promise<boolean>
 }
 
 /**
@@ -160,7 +168,7 @@ export interface NewSchedule {
   /** The schedule's name, which is unique within the topic of its job. */
   readonly name: string
   /** The job that each run puts. */
-  readonly job: Omit<NewJob, 'delayMs' | 'uniqueId' | 'debounceId' | 'trace'>
+  readonly job: Omit<NewJob, 'delayMs' | 'uniqueId' | 'mustMatch' | 'debounceId' | 'trace'>
   /**
    * Makes the job the root of a flow. `descendants` lists the other jobs in the order that `putFlow` takes. Only a
    * storage that implements `ScheduleControlStorage` receives it.

@@ -29,12 +29,21 @@
  *
  * Objects that a storage returns omit the optional fields that do not apply, rather than setting them to undefined.
  */
+import type { RecordState } from '../../protocol/domain/record-states.ts'
+import type { RingMQError } from '../../client/errors/error.ts'
 import type { NewJob } from './new-job.ts'
-import type { ControlStorage, ScheduleControlStorage } from './storage-control.ts'
-import type { FlowStorage, LimitStorage, ResultStorage, ScheduleStorage } from './storage-features.ts'
-import type { JobKey, JobState, JobInfo, StoredJob } from './stored-job.ts'
+import type { AddedJob, ControlStorage, ScheduleControlStorage } from './storage-control.ts'
+import type {
+  ChildFailurePolicy,
+  FlowStorage,
+  LimitStorage,
+  NewFlowJob,
+  ResultStorage,
+  ScheduleStorage
+} from './storage-features.ts'
+import type { FinishedJob, JobKey, JobState, JobInfo, StoredJob, StoredRecord } from './stored-job.ts'
 
-export type { JobKey, JobState, NewJob, JobInfo, StoredJob }
+export type { FinishedJob, JobKey, JobState, NewJob, JobInfo, StoredJob, StoredRecord }
 
 /**
  * The state that a job moves to. Without `priority`, the job keeps its current one. A job that leaves the buried state
@@ -92,7 +101,10 @@ export type Outcome =
 export type JobCounts = Readonly<Record<JobState, number>> & {
   /** The jobs that wait for other jobs, and are counted in no other state. It is omitted if there are none. */
   readonly blocked?: number
-  /** How many of the blocked jobs have a buried descendant. It is omitted if there are none. */
+  /**
+   * The buried jobs, and the blocked jobs that have a buried descendant. It is omitted if there are none. A storage
+   * counts only the latter, and the queue adds the former.
+   */
   readonly failed?: number
 }
 
@@ -122,6 +134,22 @@ export interface JobStorage
   onPartlyDown?(listener: () => void): void
   /** The only idempotency key that the end of a reserved job can free, or '', by the job's id, if known. @internal */
   readonly reservedKeys?: ReadonlyMap<number, string>
+  /** Whether the storage keeps a job's own `retries` and `backOffMs`. @internal */
+  readonly hasJobRetries?: boolean
+  /**
+   * Sets the function to call whenever an attempt to connect has failed, although calls still wait for the next one.
+   * The queue calls it once, before `open`. The error is `UNAVAILABLE`, and names the address. @internal
+   */
+  onConnectionFailed?(listener: (error: RingMQError) => void): void
+  /** Whether a topic without jobs is in use nevertheless: it has a worker, or has had jobs lately. @internal */
+  knowsTopic?(topic: string): Promise<boolean>
+  /**
+   * Stores jobs as `add` does, or with `onChildFailure` as `addFlow` does, in the open transaction of the program's own
+   * connection. It is synchronous, as that transaction may be. If it throws, it has changed nothing. @internal
+   *
+   * @returns one entry for each job, or for a flow only that of its root
+   */
+  addWithin?(connection: object, jobs: readonly NewFlowJob[], onChildFailure?: ChildFailurePolicy): AddedJob[]
 
   /**
    * Prepares the storage for use.
@@ -133,10 +161,10 @@ export interface JobStorage
   close(): Promise<void>
 
   /**
-   * Stores jobs. The jobs of one topic are stored atomically, except that a failed call with more than 16 MiB may have
-   * stored some of them.
+   * Stores up to 10,000 jobs with 24 MiB of bodies, all of them or none, whatever their topics.
    *
    * @returns the jobs' ids, in the same order; for a duplicate `uniqueId`, the id of the existing job
+   * @throws RingMQError  QUEUE_FULL; IDEMPOTENCY_KEY_USED; NOT_SUPPORTED if it cannot keep these topics together
    */
   put(jobs: readonly NewJob[]): Promise<number[]>
   /**
@@ -177,16 +205,24 @@ export interface JobStorage
    */
   sweep(topics: readonly string[]): Promise<number>
 
-  /** Returns a job by its id; undefined if there is none, or if it is finished and only its result is kept. */
-  find(id: number): Promise<JobInfo | undefined>
+  /**
+   * Returns a job by its id, also a finished one that is kept; undefined if there is none.
+   *
+   * @param topic  the only topic of interest, which may save a search. The queue ignores a job of another topic.
+   */
+  find(id: number, topic?: string): Promise<StoredRecord | undefined>
   /**
    * Returns the jobs that will leave this state first: ready jobs in claim order, delayed and reserved jobs by
    * deadline, and buried jobs by id or by time of burial. It may return fewer than `count`, but at least one if any
    * exists. Blocked jobs are left out, and keys and limits need not affect the order.
    */
   first(topic: string, state: JobState, count: number): Promise<JobInfo[]>
-  /** Counts the jobs of the given topic, or of all topics. Topics without jobs are omitted. */
-  counts(topic?: string): Promise<Map<string, JobCounts>>
+  /**
+   * Counts the jobs of the given topic, or of all topics. Topics without jobs are omitted.
+   *
+   * @param key  counts only the jobs with this fairness key. It comes with a topic, and only to a storage with limits.
+   */
+  counts(topic?: string, key?: string): Promise<Map<string, JobCounts>>
 }
 
 /** The most overdue jobs that one `sweep` call handles. All other users of the storage must wait during that call. */
@@ -198,6 +234,12 @@ export const expiredText = 'the time to run (TTR) expired'
 /** Shows a job that waits for other jobs as delayed, because programs without flows expect only four states. */
 export const seenState = (state: JobState | 'blocked'): Pick<JobInfo, 'state' | 'isBlocked'> =>
   state === 'blocked' ? { state: 'delayed', isBlocked: true } : { state }
+
+export const isUnfinished = (job: StoredRecord): job is JobInfo =>
+  job.state !== 'done' && job.state !== 'failed' && job.state !== 'cancelled'
+
+export const recordStateOf = ({ state, isBlocked, isFailed }: StoredRecord): RecordState =>
+  isBlocked !== true ? state : isFailed === true ? 'failed' : 'blocked'
 
 /** Returns the job's new count of postponements, or null if it keeps its count. */
 export const postponementsOf = (outcome: Outcome): number | null =>

@@ -14,7 +14,7 @@ export interface JobKey {
   readonly topic: string
 }
 
-/** A job that was read from a storage. */
+/** A job that was read from a storage. A field that the storage does not have is absent. */
 export interface StoredJob extends JobKey {
   readonly body: Buffer
   readonly priority: number
@@ -40,6 +40,22 @@ export interface StoredJob extends JobKey {
   readonly schedule?: JobTick | undefined
   /** The trace context that the job was put with. A storage must return it from `claim`, and may omit it elsewhere. */
   readonly trace?: string | undefined
+  /** The idempotency key that the job was put with. The job of a schedule has `NAME@TICK`. */
+  readonly idempotencyKey?: string | undefined
+  /** The debounce id that the job was put with. */
+  readonly debounceId?: string | undefined
+  /** The id of the job's parent in a flow. */
+  readonly parent?: number | undefined
+  /** Why the job last failed: the `error` of a release or burial, or a fixed text after an expired TTR. */
+  readonly lastError?: string | undefined
+  /** When the job was put, in milliseconds since 1970. */
+  readonly putMs?: number | undefined
+  /** When the job's latest attempt began, in milliseconds since 1970. */
+  readonly startMs?: number | undefined
+  /** The `retries` that the job was put with, which outrank those of its task. */
+  readonly retries?: number | undefined
+  /** The `backOff` that the job was put with, which outranks that of its task. */
+  readonly backOffMs?: number | undefined
 }
 
 /** A job that was inspected without reserving it. */
@@ -50,17 +66,33 @@ export interface JobInfo extends StoredJob {
    * `delayed`, with or without a delay.
    */
   readonly isBlocked?: boolean | undefined
+  /** True while a blocked job has a buried descendant. */
+  readonly isFailed?: boolean | undefined
   /**
    * The time until a delayed job is due or a reservation expires. It is 0 in other states, and once the time has
    * passed.
    */
   readonly remainingMs: number
-  /** Why the job last failed: the `error` of a release or burial, or a fixed text after an expired TTR. */
-  readonly lastError?: string | undefined
+  /** When a delayed job is due, in milliseconds since 1970. */
+  readonly dueMs?: number | undefined
+  /** When a buried or finished job became so, in milliseconds since 1970. */
+  readonly endMs?: number | undefined
+  /** The progress of a reserved job. Lists of jobs may omit it. */
+  readonly progress?: Buffer | undefined
   /** The stack trace of the last error. Lists of jobs may omit it. */
   readonly stack?: string | undefined
   /** True for a buried job that was put with a `debounceId`. A kick runs it even after a newer job with that id. */
   readonly wasDebounced?: boolean | undefined
-  /** The id of the job's parent in a flow. */
-  readonly parent?: number | undefined
 }
+
+/** A job that has ended, and is kept. It has `body` only if the storage still has the value that it was put with. */
+export interface FinishedJob extends JobKey, Partial<Omit<JobInfo, keyof JobKey | 'state'>> {
+  readonly state: 'done' | 'failed' | 'cancelled'
+  /** The result of a `done` job. It is omitted if it is empty or was dropped. */
+  readonly result?: Buffer | undefined
+  /** True if the job is `done`, but its result could not be stored or was evicted. */
+  readonly isResultDropped?: boolean | undefined
+}
+
+/** All that a storage knows about a job. */
+export type StoredRecord = JobInfo | FinishedJob
