@@ -1,7 +1,6 @@
 /** Implements `jobs stats`, `peek`, `search`, `kick`, `delete`, `bury`, `release`, `touch`, `pause` and `resume`. */
 import { whyUnchanged } from '../../client/jobs/unchanged-job.ts'
 import { systemClock } from '../../base/clock.ts'
-import { debouncedKickText } from '../../protocol/domain/debounced-kicks.ts'
 import { endlessPauseMs } from '../../protocol/domain/job-bounds.ts'
 import { searchBounds } from '../../protocol/domain/job-search.ts'
 import { suggestion } from '../../base/text/nearest.ts'
@@ -161,9 +160,7 @@ export async function kickJobs (session: Session, flags: JobsFlags, names: reado
       printNote(`the failed jobs of tube ${name} wait for buried descendants${advice}`)
     }
     const limit = config.count < 0 ? buried : Math.min(buried, config.count)
-    const counts = limit === 0 ? undefined : await client.kick(name, limit)
-    if (counts?.debounced) printNote(debouncedKickText(name, counts.debounced))
-    kicked.push({ tube: name, kicked: counts?.kicked ?? 0 })
+    kicked.push({ tube: name, kicked: limit === 0 ? 0 : (await client.kick(name, limit)).kicked })
   }
   if (flags.json === true) printJson(kicked)
   else {
@@ -183,16 +180,6 @@ async function findTubeToKick (client: JobClient, target: TargetFlags, name: str
     throw notFoundError(`there is no tube ${name}; kick the job with this id with: ${kick}`)
   }
   return await findTube(client, target, name)
-}
-
-/** Returns the buried jobs that had a debounce id. */
-async function debouncedAmong (client: JobClient, ids: readonly number[]): Promise<SeenJob[]> {
-  const jobs: SeenJob[] = []
-  for (const id of ids) {
-    const job = await client.find(id, false)
-    if (job?.wasDebounced === true) jobs.push(job)
-  }
-  return jobs
 }
 
 /** For each command: the job state that it asks the broker for, and the verb with which the result is printed. */
@@ -224,7 +211,6 @@ export async function finishJobs (
   if (holdKey === true && flags.delay === undefined) throw usageError('--hold-key needs --delay')
   const { to, past } = outcomes[command]
   const client = new JobClient(cluster)
-  const debounced = command === 'kick' ? await debouncedAmong(client, ids) : []
   const unkept = new Set<number>()
   for (const id of command === 'delete' && report.value !== undefined ? ids : []) {
     if (await client.dropsResult(id)) unkept.add(id)
@@ -238,9 +224,6 @@ export async function finishJobs (
   const left = ids.filter((_id, i) => !responses[i]!.isDone)
   if (flags.json === true) printJson(ids.map((id, i) => ({ id, [past]: responses[i]!.isDone })))
   else for (const id of done) printLine(`job ${id} was ${past}`)
-  for (const [tube, jobs] of Map.groupBy(debounced.filter(({ id }) => !left.includes(id)), job => job.tube)) {
-    printNote(debouncedKickText(tube, jobs.length))
-  }
   for (const id of done.filter(id => unkept.has(id))) {
     printNote(`the result of job ${id} is not stored, because the job was put without --keep`)
   }

@@ -164,11 +164,3 @@ t.test('wrong words are explained', async t => {
   }
   for (const [line, stderr] of Object.entries(cases)) t.match(await run(line), { code: 2, stderr }, line)
 })
-
-t.test('a kick says that a debounced job may be outdated', async t => {
-  const { id } = await json('put revisions 1 --debounce-id document')
-  for (const line of ['kick revisions', `kick --id ${id}`]) {
-    await run(`bury ${id}`)
-    t.match(await run(line), { code: 0, stderr: /a debounced job of tube "revisions" was kicked/ })
-  }
-})

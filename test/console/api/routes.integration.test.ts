@@ -588,13 +588,6 @@ t.test('a broker shows its threads, disk and settings', async t => {
   t.match((await api(`POST /brokers/${id}/drain`, { dryRun: true })).json, { status: 409, detail: /no other broker/ })
 })
 
-t.test('a buried job that was debounced says so, and so does its kick', async t => {
-  const { id } = await ok('POST /tubes/revisions/jobs?debounceId=document', '1')
-  await ok(`POST /jobs/${id}/bury`)
-  t.has(await ok(`GET /jobs/${id}`), { wasDebounced: true, findings: [{ code: 'buried' }, { code: 'was-debounced' }] })
-  t.match(await ok('POST /tubes/revisions/kick'), { count: 1, warning: /may run after a newer job/ })
-})
-
 t.test('a schedule can let its runs wait', async t => {
   t.has(await ok('PUT /tubes/turns/schedules/report', { every: '3650d', overlap: 'wait' }), { overlap: 'wait' })
   await ok('DELETE /tubes/turns/schedules/report')

@@ -2,7 +2,6 @@
 import { systemClock } from '../../../base/clock.ts'
 import { keyRateProblem } from '../../../protocol/domain/key-rate.ts'
 import { jobsTopic } from '../../../protocol/domain/internal-topics.ts'
-import { debouncedKickText } from '../../../protocol/domain/debounced-kicks.ts'
 import { endlessPauseMs, jobBounds } from '../../../protocol/domain/job-bounds.ts'
 import { cryptoRandom, uint53 } from '../../../base/prng.ts'
 import { shown } from '../../../client/errors/error.ts'
@@ -110,8 +109,7 @@ export const jobRoutes = [
     await explainDenial(context, 'Alter', 'tube', tube)
     const count = Math.min(limit, (await requireTube(context, tube)).buried)
     if (dryRun || count === 0) return { executed: !dryRun, count }
-    const { kicked, debounced } = await context.jobs.kick(tube, count)
-    return { executed: true, count: kicked, ...debounced > 0 && { warning: debouncedKickText(tube, debounced) } }
+    return { executed: true, count: (await context.jobs.kick(tube, count)).kicked }
   }),
 
   route(schemas.pauseTube, async ({ jobs }, { params: { tube }, body }) => {

@@ -174,7 +174,6 @@ export const job = v.object(
     keepFailedMs: doc(v.number(), 'How long the job may stay buried before it is cancelled; 0 for ever.'),
     idempotencyKey: doc(v.nullable(v.string()), 'The idempotency key.'),
     debounceId: v.nullable(v.string()),
-    wasDebounced: doc(v.boolean(), 'Whether the job is buried and had a debounce id, so that it may be outdated.'),
     stack: doc(v.nullable(v.string()), 'The stack trace of `lastError`. Null in lists of jobs.'),
     outcome: doc(
       v.nullable(v.picklist(['completed', 'failed', 'cancelled'])),
@@ -326,11 +325,7 @@ export const kickJobs = endpoint({
   right: 'Alter on the tube',
   params: ofTube,
   body: v.strictObject({ limit: v.optional(whole(1)), dryRun }),
-  response: v.object({
-    executed: v.boolean(),
-    count: v.number(),
-    warning: v.optional(doc(v.string(), 'Present if debounced jobs were kicked, which may run after newer ones.'))
-  })
+  response: v.object({ executed: v.boolean(), count: v.number() })
 })
 
 export const pauseTube = endpoint({

@@ -38,9 +38,6 @@ export function jobFindings (job: SeenJob): Finding[] {
     const cause = attempts === 0 ? 'before any worker reserved it' : `after it was tried ${times(attempts)}`
     add('buried', `The job has failed ${cause}, and will not run until it is retried.`)
   }
-  if (job.wasDebounced) {
-    add('was-debounced', 'The job was debounced. A retry runs it even if a newer job with its debounce id has run.')
-  }
   if (crashes > 0) {
     const expired = `its time to run of ${spanAsText(ttrMs)} expired`
     const cause = timeouts >= crashes ? expired : `the worker's connection was lost, or ${expired}`

@@ -70,7 +70,6 @@ export function JobActions ({ job, isShort }: { job: Job, isShort?: boolean }): 
     call={() => api('POST /jobs/:id/:action', { id, action: 'kick' })}
     done={() => `Job ${id} is waiting for a worker.`}>
     <p>The job runs as soon as a worker is free.</p>
-    {job.wasDebounced && <p>It was debounced, and runs even if a newer job with its debounce id has already run.</p>}
   </Action>
   // A table row shows either Cancel or Delete. They differ only if the job or another job of its flow is running, so
   // the row shows Cancel when that is possible.
@@ -151,7 +150,7 @@ export function RetryAll ({ tube }: { tube: string }): VNode {
       <p>
         <strong>{plural(count, 'job')}</strong> will run again. Fix the cause of the failure first.
       </p>}
-    done={({ count, warning }) => `Retried ${plural(count, 'job')}.${warning ? ` Note that ${warning}.` : ''}`}>
+    done={({ count }) => `Retried ${plural(count, 'job')}.`}>
     <Input name='limit' label='At most' type='number' min={1} placeholder='All' />
   </Action>
 }

@@ -80,7 +80,5 @@ function ChangeJobs ({ change, jobs }: { change: typeof changes[number], jobs: r
     {isDelete && jobs.some(isInFlow) && <Notice tone='warning' title='A selected job is part of a flow.'>
       Its unfinished descendants are cancelled too, and so is the rest of a flow that needs it.
     </Notice>}
-    {!isDelete && jobs.some(job => job.wasDebounced) &&
-      <p>A debounced job runs even if a newer job with its debounce id has already run.</p>}
   </Action>
 }
