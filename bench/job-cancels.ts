@@ -30,7 +30,9 @@ for (const [name, start] of Object.entries(starters)) {
       await once(cutoff, 'abort')
     }
   }).start()
-  for (const id of await web.putBatch(Array(1000).fill({ topic: 'b', body: '' }))) worker.waitFor(id).catch(() => {})
+  for (const id of await web.putBatch(Array(1000).fill({ topic: 'b', body: '', keep: '1h' }))) {
+    worker.waitFor(id).catch(() => {})
+  }
   await web.putBatch(Array(concurrency).fill({ topic: 'a', body: '' }))
   await until(() => signals.size === concurrency)
   const times = await Promise.all(Array.from(signals, async ([id, signal], index) => {

@@ -17,9 +17,9 @@ const parcels = new Task(warehouse.jobs(), {
 })
 
 const orders = new Task(shop.jobs(), { topic: 'parcels' })
-// Somebody has clicked twice: while the first job is there, the second one is not put.
+// Somebody has clicked twice: the key is taken, so the second job is not put.
 const [first, second] = await Promise.all(
-  [1, 2].map(() => orders.put({ order: 17, item: 'lamp' }, { idempotencyKey: 'order-17' }))
+  [1, 2].map(() => orders.put({ order: 17, item: 'lamp' }, { idempotencyKey: 'order-17', keep: '1d' }))
 )
 console.log(first === second)
 await orders.put({ order: 18, item: 'book' })

@@ -6,7 +6,9 @@ const queue = await new JobQueue().start()
 
 const index = new Task(queue, { topic: 'index', handler: version => console.log(`indexed version ${version}`) })
 let id
-for (const version of [1, 2, 3]) id = await index.put(version, { debounceId: 'document-17', delay: '100ms' })
+for (const version of [1, 2, 3]) {
+  id = await index.put(version, { debounceId: 'document-17', delay: '100ms', keep: '1m' })
+}
 index.start()
 await index.waitFor(id)
 

@@ -28,6 +28,7 @@ await client.jobs().setLimits('mail', { keyRate: 100, keyPer: '1m' })
 const mailer = new Task(client.jobs(), {
   topic: 'mail',
   concurrency: 10,
+  defaultJobOptions: { keep: '1h' },
   handler: async (mail, { postpone }) => {
     const response = await send(mail)
     if (response.status === 429) return postpone(retryAfter(response), { holdKey: true })

@@ -19,7 +19,7 @@ new Task(queue, {
     await sleep(workMs, undefined, { signal: cutoff }) // your work
     if (job.attempts <= failures) throw new Error('the box is missing')
     // With an idempotency key the put is repeated if the brokers fail over, and it stores one job.
-    await queue.put('labels', String(id), { idempotencyKey: String(id) })
+    await queue.put('labels', String(id), { idempotencyKey: String(id), keep: '1h' })
     console.log(`done ${id}`)
   }
 }).start()

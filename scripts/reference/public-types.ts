@@ -267,9 +267,11 @@ export class PublicTypes {
   /** Describes a constructor. One without a comment is for the module's own use, and is left out. */
   #construction (type: string, made: TypeSymbol): Call[] {
     const doc = this.#doc(made)
+    // The last overload is the general one, and the implementation follows it.
+    const signature = (this.#nodes(made).at(-2) ?? this.#nodes(made)[0]) as MethodDeclaration
     return doc.text === '' && doc.tags.length === 0
       ? []
-      : [this.#call('', `new ${type}`, this.#nodes(made)[0] as MethodDeclaration, doc)]
+      : [this.#call('', `new ${type}`, signature, doc)]
   }
 
   #call (owner: string, name: string, node: MethodDeclaration | FunctionDeclaration, doc: Doc): Call {

@@ -15,8 +15,10 @@ function surplusProblem (call: string, surplus: unknown): RingMQError | undefine
   const isValue = typeof surplus === 'string' || typeof surplus === 'boolean' || isDate(surplus)
   if (!isOptions && (!isValue || listeners.includes(call))) return undefined
   const what = isOptions ? Object.keys(surplus).join(', ') : 'its last argument'
-  const remedy = /^(send(?!Offsets)|putBatch)/.test(call)
-    ? "put options inside each message or job, as in { topic, …, delay: '1h' }"
+  const remedy = /^send(?!Offsets)/.test(call)
+    ? "put options inside each message, as in { topic, …, delay: '1h' }"
+    : call === 'add'
+    ? 'a job has no name, so put one into its value, as in task.add({ name, …data }, options)'
     : 'remove it'
   return new RingMQError('INVALID_ARGUMENT', `${call} takes no further argument, and would ignore ${what}; ${remedy}`)
 }

@@ -17,7 +17,7 @@ export type { JobTick, Timing } from '../protocol/domain/schedules/timing.ts'
 export type { JobScheduleTiming, ScheduleTiming } from '../client/schedule-timing.ts'
 export { BrokerStorage } from './broker/broker-storage.ts'
 export type { BrokerStorageOptions } from './broker/broker-storage.ts'
-export type { JobToPut, PutOptions } from './queue/arguments.ts'
+export type { JobToPut, PutOptions, TransactionOption } from './queue/arguments.ts'
 export type { EmptyOptions } from './queue/emptying.ts'
 export type { Flow, FlowChild, Limits, ScheduledJob } from './queue/feature-arguments.ts'
 export type { Job } from './job.ts'
@@ -26,10 +26,13 @@ export type { RecordState } from '../protocol/domain/record-states.ts'
 export { JobQueue } from './job-queue.ts'
 export type {
   JobQueueOptions,
+  ListOptions,
+  PauseOptions,
   ReleaseOptions,
   ReserveOptions,
   ScheduleChoice,
   SearchOptions,
+  StatsOptions,
   StopOptions,
   TouchOptions
 } from './queue/queue-options.ts'
@@ -77,6 +80,7 @@ export type { JobCompleted, JobFailed, TaskEvents } from './tasks/task-events.ts
 export type {
   JobContext,
   PostponeOptions,
+  Received,
   ResultSource,
   Serializer,
   TaskOptions,

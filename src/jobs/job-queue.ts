@@ -1,12 +1,9 @@
 /** The public job queue. It validates arguments, and delegates the jobs to a storage. */
-import { copyArgument } from '../base/copy-argument.ts'
 import { libraryVersion, recogniseCopies, sharedByCopies } from '../base/host/copies.ts'
-import { searchBounds } from '../protocol/domain/job-search.ts'
 import { refuseSurplusArguments } from '../client/surplus-arguments.ts'
 import { unlessAborted } from '../client/arguments.ts'
 import { invalidArgument, RingMQError, shown } from '../client/errors/error.ts'
 import type { JobScheduleTiming } from '../client/schedule-timing.ts'
-import { warnOnce } from '../client/warnings.ts'
 import {
   batchJobsMax,
   checkBatch,
@@ -21,14 +18,18 @@ import {
   checkedTopics,
   checkJob,
   checkOptions,
+  checkTogether,
   type JobToPut,
   mapBatch,
   newJob,
+  putCallNames,
   putOptionNames,
   type PutOptions,
-  rejecting
+  rejecting,
+  rejection,
+  type TransactionOption
 } from './queue/arguments.ts'
-import { cancelById, deleteById, findJob, kickById } from './queue/by-id.ts'
+import { cancelById, deleteById, findJob, getRecord, kickById, withChosen } from './queue/by-id.ts'
 import { type EmptyOptions, emptyTopic } from './queue/emptying.ts'
 import {
   checkedContent,
@@ -45,26 +46,32 @@ import {
   storedLimits
 } from './queue/feature-arguments.ts'
 import type { Job } from './job.ts'
-import { type ChildStatus, type JobStatus, type WaitForOptions, warnOfDroppedResults } from './job-status.ts'
+import type { RawJobRecord } from './job-record.ts'
+import type { ChildStatus, JobStatus, WaitForOptions } from './job-status.ts'
 import { MemoryStorage } from './memory/storage.ts'
 import { kickBuried } from './queue/kicking.ts'
+import { checkState, firstOf, listJobs, pagesOf, returnedJobsMax, searchJobs, shownCounts } from './queue/listing.ts'
+import { setPaused } from './queue/pausing.ts'
 import { QueueCore } from './queue/queue-core.ts'
 import type {
   JobQueueOptions,
+  ListOptions,
+  PauseOptions,
   ReleaseOptions,
   ReserveOptions,
   ScheduleChoice,
   SearchOptions,
+  StatsOptions,
   StopOptions,
   TouchOptions
 } from './queue/queue-options.ts'
 import { changes, reads } from './queue/relations.ts'
-import { searchAll } from './storage/search-step.ts'
+import { readStatus, waitForJob } from './queue/statuses.ts'
 import { currentHandler, untilStopped } from './stopping.ts'
 import type { JobCounts, JobState, JobStorage, NewJob, Outcome, JobInfo } from './storage/storage.ts'
 import type { AddedJob, StoredSchedule } from './storage/storage-control.ts'
 import type { JobScheduleInfo } from './storage/storage-features.ts'
-import { checkKeyRate, withFeature } from './queue/support.ts'
+import { checkKeyRate, chosenKey, withFeature } from './queue/support.ts'
 
 const cores = sharedByCopies('cores', new WeakMap<JobQueue, QueueCore>())
 export function coreOf (queue: JobQueue): QueueCore {
@@ -81,9 +88,8 @@ export function coreOf (queue: JobQueue): QueueCore {
 }
 
 const batchJobNames = ['topic', 'body', ...putOptionNames]
-const returnedJobsMax = 1000
 const defaultStopMs = 10_000
-const states: readonly JobState[] = ['delayed', 'ready', 'reserved', 'buried']
+const peekedStates = ['delayed', 'ready', 'reserved', 'buried', 'failed'] as const
 const deleted: Outcome = { to: 'deleted' }
 const noJobs: JobCounts = { delayed: 0, ready: 0, reserved: 0, buried: 0 }
 
@@ -113,9 +119,10 @@ export class JobQueue {
       throw invalidArgument('options', options, 'an object with the storage: new JobQueue({ storage })')
     }
     checkOptions(options, ['storage'])
-    const storage = options.storage ?? new MemoryStorage()
-    if (typeof storage.claim !== 'function') {
-      throw invalidArgument('storage', options.storage, 'a storage, such as new SQLiteStorage({ path })')
+    // A variable that was never set must not turn durable jobs into jobs in memory.
+    const storage = 'storage' in options ? options.storage : new MemoryStorage()
+    if (typeof storage?.claim !== 'function') {
+      throw invalidArgument('storage', storage, 'a storage, such as new SQLiteStorage({ path }) or new MemoryStorage()')
     }
     this.#core = new QueueCore(storage)
     cores.set(this, this.#core)
@@ -172,44 +179,57 @@ export class JobQueue {
    * Puts a job.
    *
    * @returns its id
+   * @throws RingMQError  IDEMPOTENCY_KEY_USED if a job with the same idempotency key has another body
    *
    * @example const id = await queue.put('emails', JSON.stringify({ to: 'anna@example.com' }), { delay: '5m' })
    */
-  put (topic: string, body: string | Uint8Array, options: PutOptions = {}): Promise<number> {
-    return rejecting(() => {
-      checkOptions(options, putOptionNames)
-      return this.#core.put([newJob({ ...options, topic, body })], putOne)
+  put (topic: string, body: string | Uint8Array, options: PutOptions & TransactionOption = {}): Promise<number> {
+    return rejecting(options, () => {
+      checkOptions(options, putCallNames)
+      const [jobs, { transaction }] = [[newJob({ ...options, topic, body }, true)], options]
+      if (transaction === undefined) return this.#core.put(jobs, putOne)
+      return Promise.resolve(this.#core.putWithin(transaction, jobs)[0]!.id)
     })
   }
 
   /**
    * Puts a job as {@link put} does, and also says whether the job is new, or a job with the same idempotency key
-   * already exists.
+   * already exists. That job may have another body.
    *
    * @example const { id, isNew } = await queue.add('invoices', '17', { idempotencyKey: 'order-17', keep: '1d' })
    */
-  add (topic: string, body: string | Uint8Array, options: PutOptions = {}): Promise<AddedJob> {
-    return rejecting(() => {
-      checkOptions(options, putOptionNames)
+  add (topic: string, body: string | Uint8Array, options: PutOptions & TransactionOption = {}): Promise<AddedJob> {
+    return rejecting(options, () => {
+      checkOptions(options, putCallNames)
       withFeature(this.#core.storage, 'control')
-      return this.#core.put([newJob({ ...options, topic, body })], addOne)
+      const [jobs, { transaction }] = [[newJob({ ...options, topic, body })], options]
+      if (transaction === undefined) return this.#core.put(jobs, addOne)
+      return Promise.resolve(this.#core.putWithin(transaction, jobs)[0]!)
     })
   }
 
   /**
-   * Puts up to 10,000 jobs at once, which is much quicker than one by one.
+   * Puts up to 10,000 jobs or 24 MiB at once, which is much quicker than one by one. Either all are stored, or none.
    *
    * @returns their ids, in the same order
    *
    * @example await queue.putBatch([{ topic: 'emails', body: 'anna' }, { topic: 'emails', body: 'ben', priority: 1 }])
    */
-  putBatch (jobs: readonly JobToPut[]): Promise<number[]> {
-    return rejecting(() => {
+  putBatch (jobs: readonly JobToPut[], options: TransactionOption = {}): Promise<number[]> {
+    return rejecting(options, () => {
+      const misplaced = Object.keys(Object(options)).filter(name => name !== 'transaction')
+      if (typeof options === 'object' && misplaced.length > 0) {
+        throw rejection(`putBatch takes only the option transaction; put ${misplaced.join(', ')} inside each job`)
+      }
+      checkOptions(options, ['transaction'])
       const checked = mapBatch(jobs, job => {
         checkOptions(job, batchJobNames)
-        return newJob(job)
+        return newJob(job, true)
       })
-      return checked.length === 0 ? Promise.resolve([]) : this.#core.put(checked, putAll)
+      checkTogether(checked)
+      if (checked.length === 0) return Promise.resolve([])
+      if (options.transaction === undefined) return this.#core.put(checked, putAll)
+      return Promise.resolve(this.#core.putWithin(options.transaction, checked).map(({ id }) => id))
     })
   }
 
@@ -224,20 +244,22 @@ export class JobQueue {
    * const children = photos.map(body => ({ topic: 'resize', body }))
    * const id = await queue.putFlow({ topic: 'zip', body: 'holiday', keep: '1h', children })
    */
-  putFlow (flow: Flow): Promise<number> {
-    return rejecting(() => {
-      const { jobs, onChildFailure } = newFlow(flow)
-      const storage = withFeature(this.#core.storage, 'flows')
-      return this.#core.put(jobs, (_, jobs) => storage.putFlow(jobs, onChildFailure))
+  putFlow (flow: Flow & TransactionOption): Promise<number> {
+    return rejecting(flow, () => {
+      const { jobs, onChildFailure } = newFlow(flow, true)
+      const [storage, { transaction }] = [withFeature(this.#core.storage, 'flows'), flow]
+      if (transaction === undefined) return this.#core.put(jobs, (_, jobs) => storage.putFlow(jobs, onChildFailure))
+      return Promise.resolve(this.#core.putWithin(transaction, jobs, onChildFailure)[0]!.id)
     })
   }
 
   /** Like {@link putFlow}, but also returns `isNew`, which is false if a job already has the idempotency key. */
-  addFlow (flow: Flow): Promise<AddedJob> {
-    return rejecting(() => {
+  addFlow (flow: Flow & TransactionOption): Promise<AddedJob> {
+    return rejecting(flow, () => {
       const { jobs, onChildFailure } = newFlow(flow)
-      const storage = withFeature(this.#core.storage, 'control')
-      return this.#core.put(jobs, (_, jobs) => storage.addFlow(jobs, onChildFailure))
+      const [storage, { transaction }] = [withFeature(this.#core.storage, 'control'), flow]
+      if (transaction === undefined) return this.#core.put(jobs, (_, jobs) => storage.addFlow(jobs, onChildFailure))
+      return Promise.resolve(this.#core.putWithin(transaction, jobs, onChildFailure)[0]!)
     })
   }
 
@@ -265,6 +287,7 @@ export class JobQueue {
     checkedCount('count', count, returnedJobsMax)
     const timeoutMs = checkedDuration('timeout', options.timeout, 0)
     currentHandler.getStore()?.awaits()
+    for (const name of names) this.#core.usedTopics.add(name)
     const { signal } = options
     const earlier = timeoutMs === 0 ? this.#core.endOf(reads.ready(names)) : undefined
     if (earlier !== undefined) await unlessAborted(signal, () => earlier)
@@ -275,7 +298,8 @@ export class JobQueue {
 
   /**
    * Completes a reserved job. Given only an id, it completes the job if this queue's `reserve` returned that job, or if
-   * the caller is the job's handler. Otherwise it cancels the job; prefer {@link cancel} for that purpose.
+   * the caller is the job's handler. A job that has ended and is kept is forgotten, which frees its idempotency key. Any
+   * other job is cancelled; prefer {@link cancel} for that purpose.
    *
    * @throws RingMQError  NOT_RESERVED if the TTR has expired, so that another worker may have the job; NOT_FOUND
    */
@@ -297,18 +321,7 @@ export class JobQueue {
   async cancel (
     job: number | { readonly topic: string, readonly idempotencyKey: string }
   ): Promise<boolean> {
-    const core = this.#core
-    if (typeof job !== 'object' || job === null) {
-      return await core.call(() => cancelById(core, job), changes.job(checkedId(job)))
-    }
-    checkOptions(job, ['topic', 'idempotencyKey'])
-    const [key, topic] = [checkedText('idempotencyKey', job.idempotencyKey ?? null)!, checkedTopic(job.topic)]
-    const name = `of ${shown(topic)} has the idempotency key ${shown(key)}`
-    return await core.use(
-      'control',
-      async storage => await cancelById(core, await storage.findId(topic, key), name),
-      changes.key(topic, key)
-    )
+    return await withChosen(this.#core, job, changes, (id, name) => cancelById(this.#core, id, name))
   }
 
   /**
@@ -334,7 +347,6 @@ export class JobQueue {
   async complete (job: Job, result: string | Uint8Array = ''): Promise<void> {
     const bytes = checkedContent('result', result)
     checkJob(job)
-    if (bytes.length > 0 && job.keepsResult !== true) warnOnce('complete stores no result for a job without keep')
     await this.#finish(job, job.keepsResult === true ? { to: 'deleted', result: bytes } : deleted)
   }
 
@@ -411,6 +423,29 @@ export class JobQueue {
   }
 
   /**
+   * Returns the record of a job, by its id or idempotency key. A job that has ended is known only for its `keep`.
+   *
+   * @example const { state, error } = await queue.get({ topic: 'exports', idempotencyKey: 'export-17' }) ?? {}
+   */
+  async get (
+    job: number | { readonly topic: string, readonly idempotencyKey: string }
+  ): Promise<RawJobRecord | undefined> {
+    return await getRecord(this.#core, job)
+  }
+
+  /**
+   * Iterates over the records of a topic's jobs, including those that have ended and are kept. It reads them in pages,
+   * so their number has no limit. A job that changes meanwhile may be missed, or come twice.
+   *
+   * @throws RingMQError  NOT_SUPPORTED
+   *
+   * @example for await (const { id, error } of queue.list('emails', { state: 'failed' })) console.log(id, error)
+   */
+  list (topic: string, options: ListOptions = {}): AsyncGenerator<RawJobRecord> {
+    return listJobs(this.#core, topic, options)
+  }
+
+  /**
    * Returns the id of the job that has this idempotency key, for {@link peek}, {@link status} or {@link waitFor}.
    *
    * @throws RingMQError  NOT_SUPPORTED
@@ -434,17 +469,7 @@ export class JobQueue {
    * @example const jobs = await queue.search('emails', 'anna@example.com', { state: 'buried' })
    */
   async search (topic: string, text: string, options: SearchOptions = {}): Promise<JobInfo[]> {
-    checkOptions(options, ['state', 'limit'])
-    const { state, limit = 100 } = options
-    checkedTopic(topic)
-    checkedText('text', text ?? null, searchBounds.textBytesMax)
-    checkedCount('limit', limit, returnedJobsMax)
-    if (state !== undefined && !states.includes(state)) throw invalidArgument('state', state, states.join(', '))
-    await this.#core.call(storage => storage.sweep([topic]), reads.all)
-    return await searchAll(
-      limit,
-      cursor => this.#core.use('control', storage => storage.search(topic, { text, state, cursor }))
-    )
+    return await searchJobs(this.#core, topic, text, options)
   }
 
   /**
@@ -452,39 +477,41 @@ export class JobQueue {
    *
    * @example const job = await queue.peekNext('emails', 'buried')
    */
-  async peekNext (topic: string, state: JobState = 'ready'): Promise<JobInfo | undefined> {
+  async peekNext (topic: string, state: JobState | 'failed' = 'ready'): Promise<JobInfo | undefined> {
     return (await this.peekBatch(topic, state, 1))[0]
   }
 
   /**
    * Returns up to `count` jobs (at most 1,000) in the order of {@link peekNext}, or fewer if the jobs are large. The
-   * state `'failed'` lists the jobs of flows that wait for a buried descendant.
+   * state `'failed'` lists the buried jobs, and then the jobs of flows that wait for a buried descendant.
    *
    * @example for (const { id, lastError } of await queue.peekBatch('emails', 'buried', 100)) console.log(id, lastError)
    */
   async peekBatch (topic: string, state: JobState | 'failed', count: number): Promise<JobInfo[]> {
     checkedTopic(topic)
     checkedCount('count', count, returnedJobsMax)
-    if (state !== 'failed' && !states.includes(state)) {
-      throw invalidArgument('state', state, `${states.join(', ')}, failed`)
-    }
-    return await this.#core.call(async () => {
-      await this.#core.storage.sweep([topic])
-      if (state === 'failed') return await withFeature(this.#core.storage, 'control').failed!(topic, count)
-      return await this.#core.storage.first(topic, state, count)
+    checkState(state ?? null, peekedStates)
+    return await this.#core.call(async storage => {
+      await storage.sweep([topic])
+      const jobs = await storage.first(topic, state === 'failed' ? 'buried' : state, count)
+      if (state !== 'failed' || jobs.length === count || storage.search === undefined) return jobs
+      const heldUp = pagesOf(['failed'], {}, page => storage.search!(topic, page))
+      return [...jobs, ...await firstOf(count - jobs.length, heldUp)]
     }, reads.all)
   }
 
   /**
-   * Returns how many jobs of a topic are in each state.
+   * Returns how many jobs of a topic, or of one fairness key in it, are in each state.
    *
    * @example const { ready, buried } = await queue.stats('emails')
    */
-  async stats (topic: string): Promise<JobCounts> {
+  async stats (topic: string, options: StatsOptions = {}): Promise<JobCounts> {
     checkedTopic(topic)
+    checkOptions(options, ['key'])
+    const key = chosenKey(this.#core.storage, options.key)
     return await this.#core.call(async () => {
       await this.#core.storage.sweep([topic])
-      return (await this.#core.storage.counts(topic)).get(topic) ?? noJobs
+      return shownCounts((await this.#core.storage.counts(topic, key)).get(topic) ?? noJobs)
     }, reads.all)
   }
 
@@ -492,7 +519,7 @@ export class JobQueue {
   async allStats (): Promise<Map<string, JobCounts>> {
     return await this.#core.call(async () => {
       await this.#core.storage.sweep([...(await this.#core.storage.counts()).keys()])
-      return await this.#core.storage.counts()
+      return new Map([...await this.#core.storage.counts()].map(([topic, counts]) => [topic, shownCounts(counts)]))
     }, reads.all)
   }
 
@@ -502,27 +529,20 @@ export class JobQueue {
    * @throws RingMQError  NOT_SUPPORTED
    */
   async status (id: number): Promise<JobStatus> {
-    checkedId(id)
-    currentHandler.getStore()?.awaits(id)
-    return await this.#core.use('results', storage => storage.status(id), reads.job(id))
+    return await readStatus(this.#core, id)
   }
 
   /**
-   * Waits until a job is no longer `pending` or the timeout expires, and returns its {@link status}. Put the job with
-   * `keep`, or it ends as `unknown`. The wait outlasts outages of the storage.
+   * Waits until a job is no longer `pending` or the timeout expires, and returns its {@link status}. The job must
+   * have been put with `keep`, or be a child in a flow. The wait outlasts outages of the storage.
    *
-   * @throws RingMQError  NOT_SUPPORTED; CLOSED if the queue stops first; UNAVAILABLE if the timeout ends in an outage
+   * @throws RingMQError  INVALID_ARGUMENT for a job without `keep`, or NOT_FOUND once it is gone; RESULT_DROPPED;
+   *   NOT_SUPPORTED; CLOSED if the queue stops first; UNAVAILABLE if the timeout ends in an outage
    *
    * @example const { state, result } = await queue.waitFor(await queue.put('resize', 'cat.png', { keep: '1m' }))
    */
   async waitFor (id: number, options: WaitForOptions = {}): Promise<JobStatus> {
-    this.#core.checkAccepting()
-    currentHandler.getStore()?.awaits(id)
-    if (this.#core.mustStart) {
-      options = copyArgument(options)
-      await this.start()
-    }
-    return await this.#core.waiters.wait(id, options)
+    return await waitForJob(this.#core, id, options)
   }
 
   /**
@@ -532,26 +552,22 @@ export class JobQueue {
    */
   async children (id: number): Promise<ChildStatus[]> {
     checkedId(id)
-    const children = await this.#core.use('flows', storage => storage.children(id), reads.job(id))
-    warnOfDroppedResults(id, children)
-    return children
+    return await this.#core.use('flows', storage => storage.children(id), reads.job(id))
   }
 
   /**
    * Stops all workers of all processes from reserving a topic's jobs, until {@link resume} is called. Running jobs
    * continue, and new ones can be put.
    *
-   * @throws RingMQError  NOT_SUPPORTED
+   * @throws RingMQError  NOT_FOUND if nothing is known of the topic, which may be misspelt; NOT_SUPPORTED
    */
-  async pause (topic: string): Promise<void> {
-    checkedTopic(topic)
-    await this.#core.use('control', storage => storage.setPaused(topic, true), changes.setting(topic))
+  async pause (topic: string, options: PauseOptions = {}): Promise<void> {
+    await setPaused(this.#core, topic, true, options)
   }
 
-  /** Ends the pause of a topic, if it has one. */
+  /** Ends the pause of a topic, if it has one. @throws RingMQError  NOT_FOUND if nothing is known of the topic */
   async resume (topic: string): Promise<void> {
-    checkedTopic(topic)
-    await this.#core.use('control', storage => storage.setPaused(topic, false), changes.setting(topic))
+    await setPaused(this.#core, topic, false)
     this.#core.workers.wake()
   }
 
@@ -685,6 +701,7 @@ refuseSurplusArguments(JobQueue, [
   'stop',
   'put',
   'add',
+  'putBatch',
   'reserve',
   'reserveBatch',
   'empty',
@@ -692,7 +709,10 @@ refuseSurplusArguments(JobQueue, [
   'release',
   'bury',
   'touch',
+  'list',
   'search',
+  'stats',
+  'pause',
   'peekNext',
   'waitFor',
   'deleteSchedule',

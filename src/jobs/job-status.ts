@@ -1,8 +1,9 @@
 /** The public types for a job's status. A queue returns results and progress as bytes; a task returns parsed values. */
 import { isUtf8 } from 'node:buffer'
 import type { Duration } from '../client/arguments.ts'
-import { warnOnce } from '../client/warnings.ts'
+import { RingMQError } from '../client/errors/error.ts'
 import type { Json } from './tasks/json.ts'
+import { fromJson } from './tasks/json-changes.ts'
 import type { StatusState, StoredStatus } from './storage/storage-features.ts'
 
 /** The state of a job, with its result, last error or progress. */
@@ -45,23 +46,14 @@ export interface WaitForOptions<Progress = Buffer> {
   readonly onProgress?: ((progress: Progress) => void) | undefined
 }
 
-/** Warns before a parent can act on the results of only some of its children. */
-export function warnOfDroppedResults (parent: number, children: readonly ChildStatus[]): void {
-  const child = children.find(({ isResultDropped }) => isResultDropped === true)
-  if (child === undefined) return
-  warnOnce(
-    `children() of job ${parent} lacks the result of child ${child.id}, which could not be stored; ` +
-      "check isResultDropped, or call a handler's results(), which throws instead",
-    'dropped child result'
-  )
-}
-
-/** Parses a result or progress as JSON, or else returns the text or bytes, which a shell script may have sent. */
-export function parsed (bytes: Buffer): unknown {
+/** Parses a result as JSON, or else returns the text or bytes, which a shell script may have sent. */
+export function parsed (bytes: Buffer, part: 'result' | 'progress' = 'result'): unknown {
   if (!isUtf8(bytes)) return bytes
   try {
-    return JSON.parse(String(bytes))
-  } catch {
+    return fromJson(part, String(bytes))
+  } catch (error) {
+    // Progress is only informative, so one that cannot be read exactly must not fail the call.
+    if (error instanceof RingMQError && part === 'result') throw error
     return String(bytes)
   }
 }
@@ -71,5 +63,5 @@ export const parsedStatus = <Result, Progress>(
 ): TaskStatus<Result, Progress> => ({
   ...status,
   ...result !== undefined && { result: parsed(result) },
-  ...progress !== undefined && { progress: parsed(progress) }
+  ...progress !== undefined && { progress: parsed(progress, 'progress') }
 } as TaskStatus<Result, Progress>)

@@ -80,12 +80,6 @@ t.test('the pause of a partition that a consumer does not have', async t => {
 })
 
 t.test('the result of a job that keeps none', async t => {
-  const complete = (options: object) => async () => {
-    await queue.put('library', 'work', options)
-    await queue.complete((await queue.reserve('library'))!, 'sent')
-  }
-  t.match(await warningsOf(t, complete({})), [/^complete stores no result/])
-  t.strictSame(await warningsOf(t, complete({ keep: '1m' })), [])
   const byCommand = ({ id, token }: { id: number, token: number }) =>
     notesOf(t, `jobs delete ${id} --token ${token} --result sent`)
   const byRoute = ({ id, token }: { id: number, token: number }) =>

@@ -27,11 +27,11 @@ const fill = (queue: JobQueue): Promise<unknown> =>
 
 t.test('related calls keep their order behind waiting puts, and closing waits for them', async t => {
   const queue = await new JobQueue().start()
-  const key = { idempotencyKey: 'key' }
+  const key = { idempotencyKey: 'key', keep: 0 }
   fill(queue)
   const results = Promise.all([
     queue.put('a', '', key),
-    queue.cancel({ topic: 'a', ...key }),
+    queue.cancel({ topic: 'a', idempotencyKey: 'key' }),
     queue.put('a', '', key),
     queue.findId('a', 'key'),
     queue.stats('a').then(({ ready }) => ready),
@@ -77,7 +77,7 @@ t.test('the timeout of close fails the waiting puts', async t => {
 for (const by of ['job', 'id'] as const) {
   t.test(`a deletion by ${by} keeps its place between waiting puts of the same key, and later calls see it`, async t => {
     await using queue = await new JobQueue().start()
-    const key = { idempotencyKey: 'key' }
+    const key = { idempotencyKey: 'key', keep: 0 }
     await queue.put('a', '', key)
     const job = (await queue.reserve('a'))!
     fill(queue)

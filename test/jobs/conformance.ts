@@ -50,7 +50,7 @@ export function conformance (t: Test, start: (t: Test) => Promise<Subject>, mode
     t.strictSame(await storage.put([newJob('a', { body: Buffer.from([0, 255, 10]), priority: 7, ttrMs: 5000 })]), [1])
     t.strictSame(await claim(storage, ['b']), [], 'another topic has none')
     const claimed = await claim(storage, ['a'])
-    t.strictSame(claimed, [{
+    t.strictSame(claimed.map(({ putMs: _put, startMs: _start, ...job }) => job), [{
       id: 1,
       topic: 'a',
       body: Buffer.from([0, 255, 10]),
@@ -279,7 +279,7 @@ export function conformance (t: Test, start: (t: Test) => Promise<Subject>, mode
     t.strictSame(await storage.first('nowhere', 'ready', 9), [])
     const found = await storage.find(5)
     t.match(found, { id: 5, topic: 'b', body: Buffer.from('of b'), state: 'reserved', attempts: 1 })
-    t.ok(found!.remainingMs > 0 && found!.remainingMs <= 60_000)
+    t.ok(found!.remainingMs! > 0 && found!.remainingMs! <= 60_000)
     await subject.advance(3_600_000)
     t.match(await storage.find(5), { remainingMs: 0 }, 'time that has passed is shown as 0')
     t.equal(await storage.find(8), undefined)

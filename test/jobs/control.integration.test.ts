@@ -32,7 +32,7 @@ await t.test('control of jobs', async t => {
       }
       const isCancelled = ({ cutoff }: JobContext): boolean => cutoff.reason?.code === 'CANCELLED'
 
-      await task.put(undefined, { ttr, idempotencyKey: 'u' })
+      await task.put(undefined, { ttr, idempotencyKey: 'u', keep: 0 })
       const [plain] = await running(1)
       t.equal(await task.cancel({ idempotencyKey: 'u' }), true)
       await until(() => isCancelled(plain!), 'a job without keep is cancelled')
@@ -51,12 +51,10 @@ await t.test('control of jobs', async t => {
       }
 
       const own = new Task<void>(worker, { topic: 'own', onError, handler: (_, { job }) => worker.delete(job.id) })
-      const waits = [{ keep: '1h' } as const, {}].map(async options =>
-        await web.waitFor(await own.put(undefined, options))
-      )
-      await until(async () => (await web.stats('own')).ready === 2)
+      await own.put()
+      const waiting = web.waitFor(await own.put(undefined, { keep: '1h' }))
       own.start()
-      t.strictSame(await Promise.all(waits), [{ state: 'done' }, { state: 'unknown' }], 'a handler completes by id')
+      t.strictSame(await waiting, { state: 'done' }, 'a handler completes by id')
       new Task<void>(worker, { topic: 'other', onError, handler: (_, { job }) => web.delete(job.id) }).start()
       const id = await web.put('other', '', { keep: '1h' })
       t.strictSame(await web.waitFor(id), { state: 'done' }, 'also through another queue')

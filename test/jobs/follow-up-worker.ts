@@ -11,7 +11,7 @@ function handler (number: number): void {
   queue.put('next', '', { key })
   queue.putBatch([job, job])
   queue.putFlow({ ...job, children: [job] })
-  queue.add('next', '', { key, idempotencyKey: crypto.randomUUID() })
+  queue.add('next', '', { key, idempotencyKey: crypto.randomUUID(), keep: 0 })
   queue.put('next', '', { key, debounceId: crypto.randomUUID() })
   next.put(number, { key })
 }

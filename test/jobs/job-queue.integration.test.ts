@@ -40,9 +40,9 @@ t.test('several jobs are reserved and deleted at once', async t => {
 
 t.test('a job with a unique id is put once', async t => {
   await using queue = await start()
-  t.equal(await queue.put('a', 'x', { idempotencyKey: 'order-17' }), 1)
+  t.equal(await queue.put('a', 'x', { idempotencyKey: 'order-17', keep: 0 }), 1)
   t.strictSame(
-    await queue.putBatch([{ topic: 'a', body: 'y', idempotencyKey: 'order-17' }, { topic: 'a', body: 'z' }]),
+    await queue.putBatch([{ topic: 'a', body: 'x', idempotencyKey: 'order-17', keep: 0 }, { topic: 'a', body: 'z' }]),
     [
       1,
       2
@@ -111,7 +111,7 @@ t.test('release, bury and kick', async t => {
   t.match(await queue.peek(1), { state: 'delayed', priority: 3 })
   await queue.kick(1)
   await queue.bury((await queue.reserve('a'))!, { priority: 4 })
-  t.strictSame(await queue.stats('a'), { delayed: 0, ready: 0, reserved: 0, buried: 1 })
+  t.strictSame(await queue.stats('a'), { delayed: 0, ready: 0, reserved: 0, buried: 1, failed: 1 })
   t.match(await queue.peekNext('a', 'buried'), { id: 1, priority: 4 })
   t.equal(await queue.peekNext('a'), undefined)
   t.equal(await queue.kickBuried('a', 10), 1)

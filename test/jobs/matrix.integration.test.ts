@@ -48,7 +48,7 @@ class Cell {
 
   async find (id: number): Promise<{ state: string, attempts: number, crashes: number | undefined } | undefined> {
     const job = await eventually(async () => await this.#observer.find(id))
-    return job && { state: job.state, attempts: job.attempts, crashes: job.crashes }
+    return job && { state: job.state, attempts: job.attempts!, crashes: job.crashes }
   }
 
   async until (id: number, state: string | undefined): Promise<void> {

@@ -73,7 +73,10 @@ t.test("a parent reads the results of other programs' children as JSON, text or 
   })
   parent.start()
   const results = ['[1]', 'sent', Buffer.of(255)]
-  const id = await parent.putFlow(undefined, { children: results.map(() => ({ topic: 'child', body: '' })) })
+  const id = await parent.putFlow(undefined, {
+    keep: '1m',
+    children: results.map(() => ({ topic: 'child', body: '' }))
+  })
   for (const result of results) await queue.complete((await queue.reserve('child'))!, result)
   await parent.waitFor(id)
   t.strictSame(seen, [[1], 'sent', Buffer.of(255)])
@@ -105,8 +108,10 @@ t.test('a handler may return anything: only a result that is kept is serialized,
   t.strictSame([errors, serialized], [[], 0])
 
   const statuses = []
-  for (const index of values.keys()) statuses.push(await task.waitFor(await task.put(index, { keep: '1m' })))
-  const dropped = { state: 'done', isResultDropped: true }
+  for (const index of values.keys()) {
+    statuses.push(await task.waitFor(await task.put(index, { keep: '1m' })).catch(error => error.code))
+  }
+  const dropped = 'RESULT_DROPPED'
   t.strictSame(statuses, [dropped, dropped, dropped, { state: 'done', result: 1 }, { state: 'done' }])
   t.match(errors, [/circular/, /BigInt/, /70002 bytes/].map(message => ({ code: 'RESULT_DROPPED', message })))
 })
@@ -243,7 +248,7 @@ t.test('a wait outlasts an outage, and ends with its timeout, its signal or the 
   await queue.complete((await queue.reserve('a'))!)
   t.strictSame(await waiting, { state: 'done' })
 
-  const next = await queue.put('a', '')
+  const next = await queue.put('a', '', { keep: '1m' })
   t.strictSame(await queue.waitFor(next, { timeout: 1 }), { state: 'pending' })
   const leaving = new AbortController()
   const [left, stopped] = [queue.waitFor(next, { signal: leaving.signal }), queue.waitFor(next)]
@@ -332,10 +337,10 @@ t.test('invalid arguments are named, and nothing is stored', async t => {
   ]
   const calls: ReadonlyArray<[() => Promise<unknown>, RegExp]> = [
     ...flows.map(([flow, message]): [() => Promise<unknown>, RegExp] => [() => queue.putFlow(flow), message]),
-    [() => queue.put('a', '', { keep: '8d' }), /keep.*7d/],
+    [() => queue.put('a', '', { keep: '31d' }), /keep.*30d/],
     [() => queue.put('a', '', { delay: '30' as never }), /a text needs a unit, such as '30s'/],
     [() => queue.put('a', '', { jobId: 'x' } as never), /jobId; .* idempotencyKey$/],
-    [() => queue.put('a', '', { lifo: true } as never), /lifo; the options are priority, delay/],
+    [() => queue.put('a', '', { sizeLimit: 1 } as never), /sizeLimit; the options are priority, delay/],
     [() => queue.setLimits('a', { max: 5, duration: 1000 } as never), /max; .*rate and per$/],
     [() => queue.setSchedule('s', job, { pattern: '@daily' } as never), /pattern; use cron$/],
     [async () => new JobQueue(new MemoryStorage() as never), /\{ storage \}/],
@@ -358,7 +363,7 @@ t.test('schedules, limited topics and waits are bounded', async t => {
   const storage = new MemoryStorage()
   const queue = await new JobQueue({ storage }).start()
   const [job, timing] = [{ topic: 'a', body: '' }, { every: '1h' }] as const
-  const id = await queue.put('a', '')
+  const id = await queue.put('a', '', { keep: '1m' })
   const schedule = newSchedule('first', job, timing)
   storage.status = async () => await new Promise(ignore)
   for (let index = 0; index < 10_000; index++) {

@@ -12,7 +12,11 @@ t.test('a refusal names what the call adds, and can be retried', async t => {
   const sdk = new RingMQ({ brokers: address, timeout: '1m' })
   t.teardown(async () => await sdk.close())
   const queue = sdk.jobs()
-  await queue.pause('first')
-  await t.rejects(queue.pause('second'), { code: 'QUEUE_FULL', canRetry: true, message: /no more pauses: at most 1/ })
+  await queue.pause('first', { force: true })
+  await t.rejects(queue.pause('second', { force: true }), {
+    code: 'QUEUE_FULL',
+    canRetry: true,
+    message: /no more pauses: at most 1/
+  })
   t.match(await apiOf(address)('POST /tubes/second/pause', {}), { status: 409, json: { canRetry: true } })
 })

@@ -200,8 +200,7 @@ t.test('a job keeps the frames of its error and its cause, however long the mess
   }
   const task = new Task<void>(queue, { topic: 'a', handler: charge, onError })
   task.start()
-  const id = await task.put()
-  await task.waitFor(id)
+  await task.waitFor(await task.put(undefined, { keep }))
   const [{ lastError = '', stack = '' } = {}] = await queue.search('a', 'NO ROUTE')
   t.match(stack, /at .*charge[^]*caused by Error: no route.*\n +at connect/)
   t.notMatch(stack, /secret/)
@@ -230,12 +229,11 @@ t.test('the types of results and progress say what arrives', async t => {
   await using queue = await new JobQueue().start()
   interface Report {
     at: Date
-    tags: Set<string>
     pair: [number, Date]
     note?: string
-    print(): void
+    print?(): void
   }
-  const report: Report = { at: new Date(0), tags: new Set('a'), pair: [1, new Date(0)], print: () => {} }
+  const report: Report = { at: new Date(0), pair: [1, new Date(0)] }
   new Task<number, Report, { percent: number }>(queue, {
     topic: 'a',
     handler: (_, { progress }) => {
@@ -253,7 +251,7 @@ t.test('the types of results and progress say what arrives', async t => {
   t.ok(status.result.at)
   if (status.state !== 'done') throw new Error(status.state)
   const at = '1970-01-01T00:00:00.000Z'
-  t.strictSame(status.result, { at, tags: {}, pair: [1, at] } satisfies Partial<typeof status.result>)
+  t.strictSame(status.result, { at, pair: [1, at] } satisfies Partial<typeof status.result>)
   t.equal(status.result.print satisfies undefined, undefined)
   t.equal(status.result.at satisfies string, at)
 })
@@ -264,7 +262,6 @@ t.test('wrong arguments of the control calls name their cause', async t => {
   const calls: Array<[() => Promise<unknown>, RegExp]> = [
     [() => queue.put('a', '', { idempotencyKey: 'u', debounceId: 'd' }), /choose one/],
     [() => queue.put('a', '', { debounceId: '' }), /debounceId/],
-    [() => queue.put('a', '', { keepFailed: 0 }), /keepFailed/],
     [() => queue.putFlow({ topic: 'a', body: '', debounceId: 'd' } as never), /debounceId/],
     [() => queue.cancel('17' as never), /id: "17"/],
     [() => queue.cancel({ topic: 'a' } as never), /idempotencyKey/],
@@ -298,10 +295,10 @@ t.test('a subclass may have its own topic, and results takes only tasks', async 
 t.test('all calls share the same idempotency keys', async t => {
   await using queue = await new JobQueue().start()
   const task = new Task(queue, { topic: 'a' })
-  const id = await task.put(1, { idempotencyKey: 'k' })
-  t.strictSame(await task.add(2, { idempotencyKey: 'k' }), { id, isNew: false })
-  t.equal(await task.putFlow(3, { idempotencyKey: 'k', children: [task.child(4)] }), id)
-  t.strictSame(await queue.putBatch([{ topic: 'a', body: '5', idempotencyKey: 'k' }]), [id])
+  const id = await task.put(1, { idempotencyKey: 'k', keep: 0 })
+  t.strictSame(await task.add(2, { idempotencyKey: 'k', keep: 0 }), { id, isNew: false })
+  t.equal(await task.putFlow(1, { idempotencyKey: 'k', keep: 0, children: [task.child(4)] }), id)
+  t.strictSame(await queue.putBatch([{ topic: 'a', body: '1', idempotencyKey: 'k', keep: 0 }]), [id])
   t.equal(await task.cancel({ idempotencyKey: 'k' }), true)
   t.equal(await queue.findId('a', 'k'), undefined)
 })

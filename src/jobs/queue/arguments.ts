@@ -4,10 +4,12 @@
 import { jobBounds, jobDefaults } from '../../protocol/domain/job-bounds.ts'
 import { fieldsFrom, type JobField, longestOf, optionNames } from '../../protocol/domain/job-fields.ts'
 import { type Duration, durationMs, isBytes, optionsProblem, sizeBytes } from '../../client/arguments.ts'
+import { checkedRetries } from '../../client/attempts/retry-rules.ts'
 import { checkedDelay, checkedDuration, invalidDuration, requireUnit } from '../../client/durations.ts'
 import { invalidArgument, RingMQError, shown } from '../../client/errors/error.ts'
 import type { Job } from '../job.ts'
-import type { NewJob } from '../storage/storage.ts'
+import { keyHasOtherValue, type NewJob } from '../storage/new-job.ts'
+import { advice } from './option-advice.ts'
 
 /** Options for putting a job. */
 export interface PutOptions {
@@ -22,7 +24,8 @@ export interface PutOptions {
   readonly ttr?: Duration | undefined
   /**
    * An idempotency key of up to 255 bytes. While the topic has a job with this key, in any state, `put` stores no new
-   * job and returns the id of the existing one.
+   * job. It returns the id of the existing one, or fails with `IDEMPOTENCY_KEY_USED` if that has another value. The key
+   * needs `keep`, which says how long it stays taken after the job's end.
    */
   readonly idempotencyKey?: string | undefined
   /**
@@ -31,20 +34,38 @@ export interface PutOptions {
    */
   readonly key?: string | undefined
   /**
-   * How long the job's result is kept for `waitFor`, at most seven days. By default a completed job is forgotten at
-   * once. The idempotency key stays taken for as long as the result is kept, unless the job is cancelled.
+   * How long the job's record and result are kept after its end, at most 30 days. By default, and with 0, it is
+   * forgotten at once. The idempotency key stays taken for as long, unless the job is cancelled or deleted.
    */
   readonly keep?: Duration | undefined
   /**
-   * How long the job may stay buried before it is cancelled, at most a year. By default it stays buried until it is
-   * kicked. The value of a flow's root is the default for all jobs of the flow.
+   * How long the job may stay buried before it is cancelled, from 0 to a year. By default it stays buried until it
+   * is kicked. The value of a flow's root is the default for all jobs of the flow.
    */
   readonly keepFailed?: Duration | undefined
   /**
-   * An id of up to 255 bytes for jobs of which only the last matters. The job replaces the topic's waiting job with
-   * this id, so `delay` starts again. If a job with the id is running, the new one waits until that has ended.
+   * An id of up to 255 bytes for jobs of which only the last matters. The job replaces the topic's waiting or buried
+   * job with this id. It keeps that job's place, but `delay` starts again. If a job with the id is running, the new one
+   * waits until that has ended.
    */
   readonly debounceId?: string | undefined
+  /** How often this job is tried again after a failure, in place of its worker's `retries`. Only brokers store it. */
+  readonly retries?: number | undefined
+  /**
+   * How long this job waits after its first failure, in place of its worker's `backOff`. The wait doubles with each
+   * further failure. Only brokers store it.
+   */
+  readonly backOff?: Duration | undefined
+}
+
+/** The option of all calls that put jobs. */
+export interface TransactionOption {
+  /**
+   * The program's own connection to the file of a `SQLiteStorage`. The jobs are stored in its open transaction, and so
+   * commit or roll back with it. The call stores them before it returns, and throws its errors at once, so that it
+   * also works in a synchronous transaction.
+   */
+  readonly transaction?: object | undefined
 }
 
 export const putOptionNames = [
@@ -53,8 +74,11 @@ export const putOptionNames = [
   'ttr',
   'idempotencyKey',
   ...optionNames,
-  'debounceId'
+  'debounceId',
+  'retries',
+  'backOff'
 ] as const satisfies ReadonlyArray<keyof PutOptions>
+export const putCallNames: readonly string[] = [...putOptionNames, 'transaction']
 
 /** A job for `queue.putBatch`. */
 export interface JobToPut extends PutOptions {
@@ -65,39 +89,25 @@ export interface JobToPut extends PutOptions {
 
 const topicLengthMax = 200
 const textBytesMax = 255
-const timingAdvice = "it belongs in a schedule's timing, beside every or cron"
-/** Hints for the error message when a caller uses an option name from BullMQ or from the command line. */
-const advice = new Map<string, string>([
-  ['jobId', 'to give a job a name of your own, use idempotencyKey'],
-  ['tube', 'the library calls a tube a topic'],
-  ['attempts', 'a Task takes retries, and setLimits takes attemptsMax'],
-  ['maxRetries', 'a Task takes retries'],
-  ['retry', 'a Task takes retries and backOff'],
-  ...['backoff', 'retryDelay', 'initialDelay'].map(name => [name, 'a Task takes backOff'] as const),
-  ['removeOnComplete', 'a completed job is removed unless it was put with keep'],
-  ['removeOnFail', 'keepFailed says how long a buried job stays'],
-  ['debounce', 'debounceId with a delay keeps the last put'],
-  ['deduplication', 'idempotencyKey keeps the first put, and debounceId the last'],
-  ...['overlap', 'window', 'missed', 'timeZone'].map(name => [name, timingAdvice] as const),
-  ...['limiter', 'max', 'duration'].map(name => [name, 'setLimits takes rate and per'] as const),
-  ...['rate', 'per', 'burst', 'keyRate', 'keyPer', 'keyBurst', 'keyConcurrency'].map(name =>
-    [name, `it limits all workers of a tube, so write queue.setLimits(topic, { ${name}: … })`] as const
-  )
-])
 
 export const rejection = (problem: string): RingMQError => new RingMQError('INVALID_ARGUMENT', problem)
 
-/** Turns an exception into a rejection, as `async` does, but keeps nothing in the heap while the call is pending. */
-export function rejecting<T> (call: () => Promise<T>): Promise<T> {
+/**
+ * Turns an exception into a rejection, as `async` does, but keeps nothing in the heap while the call is pending. Within
+ * a transaction it throws, because a synchronous one would commit before it saw the rejection.
+ */
+export function rejecting<T> (options: TransactionOption | undefined, call: () => Promise<T>): Promise<T> {
   try {
     return call()
   } catch (error) {
+    if (options?.transaction !== undefined) throw error
     return Promise.reject(error)
   }
 }
 
-export function newJob (given: JobToPut): NewJob {
-  const { topic, body, priority, delay, ttr, debounceId } = given
+/** @param mustMatch  whether a used idempotency key with another value is an error */
+export function newJob (given: JobToPut, mustMatch = false): NewJob {
+  const { topic, body, priority, delay, ttr, debounceId, retries, backOff } = given
   const bytes = checkedBuffer('body', body)
   if (bytes.length > jobBounds.bodyBytesMax) {
     throw invalidArgument('body', `${bytes.length} bytes`, `at most ${jobBounds.bodyBytesMax} bytes`)
@@ -111,15 +121,45 @@ export function newJob (given: JobToPut): NewJob {
     ttrMs: checkedDuration('ttr', ttr, 1) ?? jobDefaults.ttrMs,
     uniqueId: checkedText('idempotencyKey', given.idempotencyKey)
   }
-  if (debounceId === undefined && optionNames.every(name => given[name] === undefined)) return job
+  const isPlain = job.uniqueId === undefined && debounceId === undefined && retries === undefined
+  if (isPlain && backOff === undefined && optionNames.every(name => given[name] === undefined)) return job
   if (debounceId !== undefined && job.uniqueId !== undefined) {
     throw rejection('idempotencyKey keeps the first put and debounceId the last: choose one of them')
+  }
+  if (job.uniqueId !== undefined && given.keep === undefined) {
+    throw rejection(
+      "idempotencyKey needs keep, which says how long the key stays taken after the job's end: " +
+        "keep: '1d' runs the job once in that time, and keep: 0 allows the next job as soon as this one has ended"
+    )
   }
   return {
     ...job,
     ...fieldsFrom(option => checkedOption(option, given[option.name])),
-    debounceId: checkedText('debounceId', debounceId, jobBounds.debounceIdBytesMax)
+    debounceId: checkedText('debounceId', debounceId, jobBounds.debounceIdBytesMax),
+    ...mustMatch && job.uniqueId !== undefined && { mustMatch },
+    ...retries !== undefined && { retries: checkedRetries('retries', retries) },
+    ...backOff !== undefined && { backOffMs: checkedWait(backOff) }
   }
+}
+
+function checkedWait (backOff: Duration): number {
+  if (typeof backOff !== 'function' && typeof backOff !== 'object') return checkedDuration('backOff', backOff, 0)!
+  throw invalidArgument('backOff', backOff, "a first delay that doubles, such as '1s'; only a Task takes a function")
+}
+
+/** Checks what no single job of a batch shows. */
+export function checkTogether (jobs: readonly NewJob[]): void {
+  const bodies = new Map<string, Buffer>()
+  let bytes = 0
+  for (const job of jobs) {
+    bytes += job.body.length
+    if (job.uniqueId === undefined) continue
+    const name = JSON.stringify([job.topic, job.uniqueId])
+    if (bodies.get(name)?.equals(job.body) === false) throw keyHasOtherValue(job)
+    bodies.set(name, job.body)
+  }
+  if (bytes <= jobBounds.flowBytesMax) return
+  throw rejection(`jobs: the bodies of a batch exceed ${jobBounds.flowBytesMax / 2 ** 20} MiB; split it`)
 }
 
 /** Returns a copy, because the caller may reuse its buffer before the storage has written it. */
@@ -129,15 +169,14 @@ export function checkedBuffer (name: string, content: unknown): Buffer {
 }
 
 function checkedOption (option: JobField, given: string | Duration | undefined): string | number | undefined {
-  const { name, kind, min, max } = option
+  const { name, kind, max } = option
   if (kind === 'text') return checkedText(name, given, max)
   if (given === undefined) return undefined
   const ms = durationMs(given as Duration)
-  if (ms === undefined || ms < min || ms > max) {
-    throw invalidDuration(name, given, `${min === 0 ? 'up' : `from ${min} ms`} to ${longestOf(option)}`)
-  }
+  if (ms === undefined || ms < 0 || ms > max) throw invalidDuration(name, given, `up to ${longestOf(option)}`)
   requireUnit(name, given as Duration, 'keep')
-  return ms
+  // Storages take 0 for a job without the option, which stays buried for ever.
+  return name === 'keepFailed' ? Math.max(1, ms) : ms
 }
 
 export const checkedId = (id: unknown): number => checkedCount('id', id, Number.MAX_SAFE_INTEGER)

@@ -1,31 +1,76 @@
 /** The operations that take only a job's id. Each must first look up the job's state, and who has reserved the job. */
-import { RingMQError } from '../../client/errors/error.ts'
-import { warn } from '../../client/warnings.ts'
-import { debouncedKickText } from '../../protocol/domain/debounced-kicks.ts'
-import { checkedId } from './arguments.ts'
+import { RingMQError, shown } from '../../client/errors/error.ts'
+import { checkedId, checkedText, checkedTopic, checkOptions } from './arguments.ts'
 import type { Job } from '../job.ts'
+import { type RawJobRecord, recordOf } from '../job-record.ts'
 import { QueueCore } from './queue-core.ts'
+import { type changes, reads } from './relations.ts'
 import { withFeature } from './support.ts'
 import { currentHandler } from '../stopping.ts'
-import { isUnfinished, type JobStorage, type Outcome, type JobInfo } from '../storage/storage.ts'
+import { isUnfinished, type JobStorage, type Outcome, type JobInfo, type StoredRecord } from '../storage/storage.ts'
+import type { ControlStorage } from '../storage/storage-control.ts'
 import type { StoredChild } from '../storage/storage-features.ts'
 
 const deleted: Outcome = { to: 'deleted' }
 const unreserved = 'delayed or ready or buried'
 
-/** Returns a job. If its delay or reservation has expired, a sweep first brings its state up to date. */
-export async function findJob (storage: JobStorage, id: number): Promise<JobInfo | undefined> {
-  const find = async (): Promise<JobInfo | undefined> => {
-    const job = await storage.find(checkedId(id))
-    return job !== undefined && isUnfinished(job) ? job : undefined
-  }
-  const job = await find()
-  if (job === undefined || job.state === 'ready' || job.state === 'buried' || job.remainingMs > 0) return job
+/**
+ * Returns a job, unless it is not of `topic`. If its delay or reservation has expired, a sweep first brings its state up
+ * to date.
+ */
+export async function findRecord (storage: JobStorage, id: number, topic?: string): Promise<StoredRecord | undefined> {
+  const job = await storage.find(checkedId(id), topic)
+  if (job === undefined || job.topic !== (topic ?? job.topic)) return undefined
+  if (!isUnfinished(job) || job.state === 'ready' || job.state === 'buried' || job.remainingMs > 0) return job
   await storage.sweep([job.topic])
-  return await find()
+  return await storage.find(id, job.topic)
 }
 
-/** Completes the job if the caller is the worker that reserved it, and otherwise cancels it. */
+/** Returns a job that has not finished. */
+export async function findJob (storage: JobStorage, id: number): Promise<JobInfo | undefined> {
+  const job = await findRecord(storage, id)
+  return job !== undefined && isUnfinished(job) ? job : undefined
+}
+
+/** A job's id, or its topic and idempotency key. */
+export type JobChoice = number | { readonly topic: string, readonly idempotencyKey: string }
+
+/**
+ * Makes a call about the job that the program has chosen.
+ * @param request  gets undefined if no job has the key, and the words that complete "no job …" in an error
+ */
+export async function withChosen<T> (
+  core: QueueCore,
+  job: JobChoice,
+  relations: typeof reads | typeof changes,
+  request: (id: number | undefined, name: string) => Promise<T>
+): Promise<T> {
+  if (typeof job !== 'object' || job === null) {
+    return await core.call(() => request(job, `has the id ${job}`), relations.job(checkedId(job)))
+  }
+  checkOptions(job, ['topic', 'idempotencyKey'])
+  const [key, topic] = [checkedText('idempotencyKey', job.idempotencyKey ?? null)!, checkedTopic(job.topic)]
+  const name = `of ${shown(topic)} has the idempotency key ${shown(key)}`
+  const byKey = async (storage: ControlStorage): Promise<T> => await request(await storage.findId(topic, key), name)
+  return await core.use('control', byKey, relations.key(topic, key))
+}
+
+/** Returns the record of a job. @param topic  the only topic whose jobs the caller may see */
+export async function getRecord (core: QueueCore, job: JobChoice, topic?: string): Promise<RawJobRecord | undefined> {
+  currentHandler.getStore()?.awaits(typeof job === 'number' ? job : undefined)
+  const found = await withChosen(
+    core,
+    job,
+    reads,
+    async id => id === undefined ? undefined : await findRecord(core.storage, id, topic)
+  )
+  return found && recordOf(found)
+}
+
+export const noJob = (name: string): RingMQError =>
+  new RingMQError('NOT_FOUND', `no job ${name}: it was never put, or it has ended and is no longer kept`)
+
+/** Completes the job if the caller is the worker that reserved it, removes a kept job, and cancels any other. */
 export async function deleteById (core: QueueCore, id: number): Promise<void> {
   const hold = core.held.byId(id)
   const handler = currentHandler.getStore()
@@ -42,7 +87,11 @@ export async function deleteById (core: QueueCore, id: number): Promise<void> {
   if (hold?.hasHandler === true && hold.job.keepsResult !== true && await core.store(hold.job, deleted)) {
     return hold.onCancelled?.()
   }
-  const job = await findJob(core.storage, id)
+  const job = await findRecord(core.storage, id)
+  if (job !== undefined && !isUnfinished(job)) {
+    if (await core.storage.forget?.(job) === true) return
+    throw new RingMQError('NOT_FOUND', `job ${id} has ended, and is gone already or stays until its flow has ended`)
+  }
   if (await move(core, job, deleted)) return
   const cancellation = job && await core.storage.cancel?.(id).catch((error: RingMQError) => {
     if (error.code !== 'NOT_SUPPORTED') throw error
@@ -61,27 +110,17 @@ async function complete (core: QueueCore, id: number, held: Job | undefined): Pr
  * Returns false if the job has already finished.
  * @param name  completes "no job …" in the error
  */
-export async function cancelById (
-  core: QueueCore,
-  id: number | undefined,
-  name = `has the id ${id}`
-): Promise<boolean> {
+export async function cancelById (core: QueueCore, id: number | undefined, name: string): Promise<boolean> {
   const found = id === undefined ? 'unknown' : await withFeature(core.storage, 'control').cancel(id)
   if (found === 'cancelled') core.cancelled(id!)
-  if (found !== 'unknown') return found === 'cancelled'
-  throw new RingMQError('NOT_FOUND', `no job ${name}: it was never put, or it has ended and is no longer kept`)
+  if (found === 'unknown') throw noJob(name)
+  return found === 'cancelled'
 }
 
 export async function kickById (core: QueueCore, id: number): Promise<void> {
   const job = await findJob(core.storage, id)
-  if (job?.state !== 'ready' && await move(core, job, { to: 'ready', delayMs: 0 })) return warnOfDebounced([job!])
+  if (job?.state !== 'ready' && await move(core, job, { to: 'ready', delayMs: 0 })) return
   throw job?.isBlocked === true ? await blocked(core.storage, id) : wrongState(id, job, 'buried or delayed')
-}
-
-/** Warns if any of these kicked jobs, which belong to one topic, may now run after the job that has replaced it. */
-export function warnOfDebounced (kicked: readonly JobInfo[]): void {
-  const count = kicked.filter(job => job.wasDebounced).length
-  if (count > 0) warn(debouncedKickText(kicked[0]!.topic, count))
 }
 
 async function move (core: QueueCore, job: JobInfo | undefined, outcome: Outcome): Promise<boolean> {

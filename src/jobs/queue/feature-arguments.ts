@@ -25,7 +25,7 @@ import type { JobStorage } from '../storage/storage.ts'
 import type { ChildFailurePolicy, NewFlowJob, NewSchedule, StoredLimits } from '../storage/storage-features.ts'
 import { withFeature } from './support.ts'
 
-/** A job of a flow below its root. */
+/** A job of a flow below its root. Without a `key` or `priority` of its own, it has that of its parent. */
 export interface FlowChild extends Omit<JobToPut, 'idempotencyKey' | 'debounceId'> {
   /** The jobs that must finish before this one runs; at most 1,000. */
   readonly children?: readonly FlowChild[] | undefined
@@ -68,14 +68,16 @@ export interface Limits {
   readonly attemptsMax?: number | undefined
 }
 
+type FlowJob = Omit<NewFlowJob, 'priority'> & Pick<JobToPut, 'priority'>
+
 const childNames = ['topic', 'body', ...putOptionNames.filter(name => name !== 'debounceId'), 'children']
-const rootNames = [...childNames, 'onChildFailure']
-const scheduledNames = rootNames.filter(name => !['delay', 'idempotencyKey'].includes(name))
+const rootNames = [...childNames, 'onChildFailure', 'transaction']
+const scheduledNames = rootNames.filter(name => !['delay', 'idempotencyKey', 'transaction'].includes(name))
 const limitNames = ['concurrency', 'keyConcurrency', 'rate', 'burst', 'keyRate', 'keyBurst', 'attemptsMax'] as const
 
 /** Validates a flow and flattens its tree into a list, in which children come before their parents. */
-export function newFlow (flow: Flow): { jobs: NewFlowJob[], onChildFailure: ChildFailurePolicy } {
-  const jobs = flattenFlow(flow, { read: readFlowJob, errorOf: rejection })
+export function newFlow (flow: Flow, mustMatch = false): { jobs: NewFlowJob[], onChildFailure: ChildFailurePolicy } {
+  const jobs = flattenFlow(flow, { read: (node, path) => readFlowJob(node, path, mustMatch), errorOf: rejection })
   const { onChildFailure = 'fail' } = flow
   if (onChildFailure !== 'fail' && onChildFailure !== 'run') {
     throw invalidArgument('onChildFailure', onChildFailure, "'fail' or 'run'")
@@ -83,13 +85,16 @@ export function newFlow (flow: Flow): { jobs: NewFlowJob[], onChildFailure: Chil
   return { jobs, onChildFailure }
 }
 
-function readFlowJob (node: unknown, path: string): FlowNode<NewFlowJob> {
+function readFlowJob (node: unknown, path: string, mustMatch: boolean): FlowNode<FlowJob> {
   const job = node as FlowChild
   requireObject('a job of a flow', job, "{ topic: 'resize', body: 'cat.png' }")
   checkOptions(job, path === '' ? rootNames : childNames)
   const { children = [] } = job
   if (!Array.isArray(children)) throw invalidArgument('children', children, 'a list of jobs')
-  return { job: newJob(job), children }
+  if (path !== '' && 'idempotencyKey' in job && job.idempotencyKey !== undefined) {
+    throw rejection('only the root of a flow may have an idempotency key')
+  }
+  return { job: { ...newJob(job, mustMatch), priority: job.priority }, children }
 }
 
 export function newSchedule (name: string, job: ScheduledJob, options: JobScheduleTiming): NewSchedule {
@@ -101,10 +106,11 @@ export function newSchedule (name: string, job: ScheduledJob, options: JobSchedu
   const { jobs, onChildFailure } = newFlow(job)
   if (hasDate(job)) throw rejection('delay: a scheduled flow repeats, so its jobs take a duration instead of a Date')
   const root = jobs.pop()!
-  const { topic, body, priority, ttrMs, key, keepMs } = root
+  const { topic, body, priority, ttrMs, key, keepMs, retries, backOffMs } = root
+  const fields = { ...fieldsFrom(({ field }) => root[field]), retries, backOffMs }
   return {
     name: checkedScheduleName(name),
-    job: { topic, body, priority, ttrMs, key, keepMs, ...presentFields(fieldsFrom(({ field }) => root[field])) },
+    job: { topic, body, priority, ttrMs, key, keepMs, ...presentFields(fields) },
     ...jobs.length > 0 && { flow: { descendants: jobs, onChildFailure } },
     timing
   }

@@ -1,5 +1,4 @@
 /** Kicks a topic's buried jobs with calls that every storage has. */
-import { warnOfDebounced } from './by-id.ts'
 import type { QueueCore } from './queue-core.ts'
 
 /** Makes up to `count` buried jobs ready, and returns how many. It leaves a listed job that is no longer buried. */
@@ -13,7 +12,6 @@ export async function kickBuried (core: QueueCore, topic: string, count: number)
     )
     const kicked = jobs.filter((_, index) => areKicked[index])
     core.workers.wake()
-    warnOfDebounced(kicked)
     total += kicked.length
     // If another program has taken the whole page, more jobs may be buried behind it.
     stuckId = kicked.length === 0 ? jobs[0]!.id : undefined

@@ -3,6 +3,7 @@
  * validate arguments before passing them in.
  */
 import { systemClock } from '../../base/clock.ts'
+import { BoundedSet } from '../../base/collections/bounded.ts'
 import { recogniseCopies, sharedByCopies } from '../../base/host/copies.ts'
 import { programClock } from '../../base/host/program-time.ts'
 import { unlessAborted } from '../../client/arguments.ts'
@@ -13,6 +14,7 @@ import { Lifecycle } from '../../client/lifecycle.ts'
 import { programSleep, untilAborted } from '../../client/timers.ts'
 import { hasTracer, putInSpan } from '../../client/tracing/spans.ts'
 import { warnOnce } from '../../client/warnings.ts'
+import { refuseOwnId, refuseOwnKey } from './own-key.ts'
 import { Backlog } from './backlog.ts'
 import { CallOrder, type Relations } from './call-order.ts'
 import { anyPut, behindPuts, putting } from './relations.ts'
@@ -23,6 +25,8 @@ import { StatusPolls } from '../storage/status-polls.ts'
 import { StatusWaiters } from './status-waiters.ts'
 import { currentHandler, giveBackMsMax, givenBack, interrupted, reactMsMax, within } from '../stopping.ts'
 import type { JobStorage, NewJob, Outcome } from '../storage/storage.ts'
+import type { AddedJob } from '../storage/storage-control.ts'
+import type { ChildFailurePolicy, NewFlowJob } from '../storage/storage-features.ts'
 import { StorageCalls } from './storage-calls.ts'
 import { checkKeyLimits, checkSupport, type Features, withFeature } from './support.ts'
 import { BusySweeps } from './sweeps.ts'
@@ -33,6 +37,7 @@ import { WaitingWorkers, type WaitOptions } from './waiting-workers.ts'
 const storagesInUse = sharedByCopies('storagesInUse', new WeakSet<JobStorage>())
 /** A job is given back if this many confirmations in a row take longer than its TTR. */
 const confirmationsMax = 3
+const usedTopicsMax = 10_000
 
 type PutRequest<J, T> = (storage: JobStorage, jobs: readonly J[]) => Promise<T>
 
@@ -49,6 +54,8 @@ export class QueueCore {
   readonly cancellations: StatusPolls | undefined
   /** These are called whenever the storage has failed to connect, before its calls fail. */
   readonly connectionListeners = new Set<(error: RingMQError) => void>()
+  /** The latest topics that this queue has used. They exist, even while they are empty. */
+  readonly usedTopics = new BoundedSet<string>(usedTopicsMax)
   /** Whether the first call opens the storage, instead of failing with `NOT_STARTED`. */
   startsOnDemand = false
   /** Whether this queue has set limits or debounced a job. If so, finishing any job may allow another to start. */
@@ -187,12 +194,33 @@ export class QueueCore {
    * waits in the backlog. It may therefore throw at once.
    */
   put<J extends NewJob, T> (jobs: readonly J[], request: PutRequest<J, T>): Promise<T> {
+    this.#admitPut(jobs)
+    return this.#backlog.enter(jobs, () => this.#put(jobs, request))
+  }
+
+  /** Puts jobs in the program's transaction. It cannot follow earlier calls, which may wait for that to end. */
+  putWithin (connection: object, jobs: readonly NewFlowJob[], onChildFailure?: ChildFailurePolicy): AddedJob[] {
+    if (this.storage.addWithin === undefined) {
+      const remedy = 'with another storage, write the job into an outbox table, and put it from there'
+      throw new RingMQError('NOT_SUPPORTED', `only SQLiteStorage can put a job within your transaction; ${remedy}`)
+    }
+    this.#admitPut(jobs)
+    let traced = jobs
+    // The span only passes its context on, because this call cannot await it.
+    if (hasTracer()) putInSpan(jobs, async trace => (traced = jobs.map(job => ({ ...job, trace }))))
+    const added = this.storage.addWithin(connection, traced, onChildFailure)
+    this.workers.wake()
+    return added
+  }
+
+  #admitPut (jobs: readonly NewJob[]): void {
     for (const job of jobs) {
       checkSupport(this.storage, job)
+      if (job.mustMatch === true) refuseOwnKey(this.held, job)
       if (job.debounceId !== undefined) this.holdsJobsBack = true
+      if (!this.usedTopics.has(job.topic)) this.usedTopics.add(job.topic)
     }
     this.checkAccepting()
-    return this.#backlog.enter(jobs, () => this.#put(jobs, request))
   }
 
   /** Sends jobs, with the context of a new span if the program is traced, and wakes the workers. */
@@ -204,6 +232,11 @@ export class QueueCore {
     try {
       const response =
         await (hasTracer() ? putInSpan(jobs, trace => send(jobs.map(job => ({ ...job, trace })))) : send(jobs))
+      const { keepMs, uniqueId } = jobs.at(-1)!
+      if (typeof response === 'number') {
+        if (uniqueId !== undefined) await refuseOwnId(this.storage, jobs.at(-1)!, response)
+        else if (keepMs !== undefined) this.waiters.keptIds.add(response)
+      }
       this.workers.wake()
       return response
     } catch (error) {

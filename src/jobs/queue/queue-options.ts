@@ -1,11 +1,12 @@
 /** The options of a queue and of its methods. */
+import type { RecordState } from '../../protocol/domain/record-states.ts'
 import type { Duration } from '../../client/arguments.ts'
-import type { JobState, JobStorage } from '../storage/storage.ts'
+import type { JobStorage } from '../storage/storage.ts'
 
 /** Options of `new JobQueue()`. */
 export interface JobQueueOptions {
-  /** Where the jobs are stored; in this process's memory by default. A storage belongs to one queue. */
-  readonly storage?: JobStorage | undefined
+  /** Where the jobs are stored; without the option, in this process's memory. A storage belongs to one queue. */
+  readonly storage?: JobStorage
 }
 
 /** Options of `queue.reserve`. */
@@ -45,10 +46,28 @@ export interface StopOptions {
   readonly timeout?: Duration | undefined
 }
 
+/** Options of `queue.stats`. */
+export interface StatsOptions {
+  /** Takes only the jobs with this fairness key. */
+  readonly key?: string | undefined
+}
+
+/** Options of `queue.list` and `task.list`. */
+export interface ListOptions extends StatsOptions {
+  /** Takes only the jobs in this state. `failed` includes the buried jobs. */
+  readonly state?: RecordState | undefined
+}
+
+/** Options of `queue.pause`. */
+export interface PauseOptions {
+  /** Pauses the topic although nothing is known of it, for example before its first job. */
+  readonly force?: boolean | undefined
+}
+
 /** Options of `queue.search`. */
-export interface SearchOptions {
-  /** Only jobs in this state match. Jobs that wait for other jobs count as delayed. */
-  readonly state?: JobState | undefined
+export interface SearchOptions extends StatsOptions {
+  /** Only jobs in this state match. `delayed` includes the jobs that wait for others, and `failed` the buried ones. */
+  readonly state?: Exclude<RecordState, 'done' | 'cancelled'> | undefined
   /** The most jobs to return: 100 by default, and at most 1,000. */
   readonly limit?: number | undefined
 }

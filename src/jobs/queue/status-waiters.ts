@@ -3,13 +3,14 @@
  * already. A storage without long polling is read periodically, and at once when this queue finishes the job.
  */
 import { systemClock } from '../../base/clock.ts'
+import { BoundedSet } from '../../base/collections/bounded.ts'
 import { startDeadline } from '../../client/deadlines.ts'
-import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
+import { invalidArgument, RingMQError, shown } from '../../client/errors/error.ts'
 import { programSleep, startProgramTimer } from '../../client/timers.ts'
-import { checkedDuration, checkedId, checkOptions } from './arguments.ts'
+import { checkedDuration, checkedId, checkOptions, rejection } from './arguments.ts'
 import type { WaitForOptions } from '../job-status.ts'
 import { pollMs, StatusPolls, type StatusWatcher } from '../storage/status-polls.ts'
-import type { JobStorage } from '../storage/storage.ts'
+import { isUnfinished, type JobStorage } from '../storage/storage.ts'
 import type { StoredStatus } from '../storage/storage-features.ts'
 import { withFeature } from './support.ts'
 
@@ -19,14 +20,16 @@ const lastReadMsMax = 3000
 
 class Waiter implements StatusWatcher {
   readonly id: number
+  readonly topic: string | undefined
   readonly result = Promise.withResolvers<StoredStatus>()
   /** `expired`: the time is up, so the next status or error ends the wait. `left`: the wait has ended. */
   state: 'waiting' | 'expired' | 'left' = 'waiting'
   readonly #onProgress: WaitForOptions['onProgress']
   #shown: Buffer | undefined
 
-  constructor (id: number, onProgress: WaitForOptions['onProgress']) {
+  constructor (id: number, topic: string | undefined, onProgress: WaitForOptions['onProgress']) {
     this.id = id
+    this.topic = topic
     this.#onProgress = onProgress
   }
 
@@ -55,7 +58,25 @@ class Waiter implements StatusWatcher {
 /** The reason passed to `abort()`. Without one, each abort would create a costly error with a stack trace. */
 const ended = 'the wait has ended'
 
+const keepRemedy = "to wait for a job, put it with an option such as keep: '1h'"
+
+const unknownJob = ({ id, topic }: Waiter): RingMQError =>
+  new RingMQError(
+    'NOT_FOUND',
+    `no job ${topic === undefined ? '' : `of ${shown(topic)} `}has the id ${id}: it was never put, or it has ended ` +
+      `and is no longer kept; ${keepRemedy}`
+  )
+
+const droppedResult = (id: number): RingMQError =>
+  new RingMQError(
+    'RESULT_DROPPED',
+    `job ${id} is done, but its result was above 64 KiB, could not be serialized, or has made room for newer ones; ` +
+      'store a large result elsewhere, and return its address'
+  )
+
 export class StatusWaiters {
+  /** The latest jobs that this queue has put with `keep`, so that a wait need not look that up. */
+  readonly keptIds = new BoundedSet<number>(waitersMax)
   readonly #storage: JobStorage
   readonly #byJob = new Map<number, Set<Waiter>>()
   readonly #polls: StatusPolls
@@ -67,8 +88,11 @@ export class StatusWaiters {
     this.#polls = new StatusPolls(storage)
   }
 
-  /** @throws RingMQError  TOO_MANY_WAITING; CLOSED; the signal's reason; an error of the storage that persists */
-  async wait (id: number, options: WaitForOptions): Promise<StoredStatus> {
+  /**
+   * @param topic  the only topic whose jobs the caller may see
+   * @throws RingMQError  TOO_MANY_WAITING; CLOSED; the signal's reason; an error of the storage that persists
+   */
+  async wait (id: number, options: WaitForOptions, topic?: string): Promise<StoredStatus> {
     checkOptions(options, ['timeout', 'signal', 'onProgress'])
     checkedId(id)
     const timeoutMs = checkedDuration('timeout', options.timeout, 0) ?? Infinity
@@ -83,7 +107,7 @@ export class StatusWaiters {
     }
     signal?.throwIfAborted()
     withFeature(this.#storage, 'results')
-    const waiter = new Waiter(id, onProgress)
+    const waiter = new Waiter(id, topic, onProgress)
     if (timeoutMs === 0) waiter.state = 'expired'
     const waiters = this.#byJob.get(id) ?? new Set()
     this.#byJob.set(id, waiters.add(waiter))
@@ -110,8 +134,17 @@ export class StatusWaiters {
     } else {
       this.#watch(waiter, waiting.signal).catch(error => waiter.fail(error))
     }
+    const checking = this.keptIds.has(id) ? undefined : this.#checkKept(waiter)
+    checking?.catch(error => {
+      waiter.fail(error)
+      waiting?.abort(ended)
+    })
     try {
-      return await waiter.result.promise
+      const status = await waiter.result.promise
+      if (status.state === 'unknown') throw unknownJob(waiter)
+      if (status.isResultDropped === true) throw droppedResult(id)
+      if (status.state !== 'done' && status.state !== 'cancelled') await checking
+      return status
     } finally {
       cancelTimeout()
       signal?.removeEventListener('abort', abort)
@@ -134,11 +167,25 @@ export class StatusWaiters {
     for (const waiters of this.#byJob.values()) for (const waiter of waiters) waiter.fail(error)
   }
 
+  /** Refuses a job that will leave no trace, even while it runs, so that the mistake shows at the first try. */
+  async #checkKept (waiter: Waiter): Promise<void> {
+    const { id, topic } = waiter
+    for (;; await programSleep(pollMs)) {
+      try {
+        const job = await this.#storage.find(id, topic)
+        if (job === undefined || job.topic !== (topic ?? job.topic) || !isUnfinished(job) || job.keepsResult) return
+        throw rejection(`job ${id} was put without keep, so nobody can learn how it ends; ${keepRemedy}`)
+      } catch (error) {
+        if (waiter.state !== 'waiting' || (error as RingMQError).canRetry !== true) throw error
+      }
+    }
+  }
+
   async #watch (waiter: Waiter, signal: AbortSignal): Promise<void> {
     while (waiter.state !== 'left') {
       const startedMs = systemClock.monotonicMs()
       const waiting = waiter.state === 'waiting' ? signal : undefined
-      await this.#storage.status!(waiter.id, waiting).then(status => {
+      await this.#storage.status!(waiter.id, waiting, waiter.topic).then(status => {
         // An aborted long poll returns `pending` even if the storage is down. Ignore that, and read the status again.
         if (waiting?.aborted !== true || status.state !== 'pending') waiter.onStatus(status)
       }, error => waiter.onError(error))

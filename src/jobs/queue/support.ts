@@ -1,7 +1,8 @@
 /** Checks that a storage has an optional feature, because it would ignore the feature's options silently. */
-import { jobFields } from '../../protocol/domain/job-fields.ts'
+import { jobFields, keyBytesMax } from '../../protocol/domain/job-fields.ts'
 import { isSlowKeyRate, keyRateOf, type KeyRateLimits } from '../../protocol/domain/key-rate.ts'
 import { RingMQError } from '../../client/errors/error.ts'
+import { checkedText } from './arguments.ts'
 import type { JobStorage, NewJob } from '../storage/storage.ts'
 import type { ControlStorage, ScheduleControlStorage } from '../storage/storage-control.ts'
 import type { FlowStorage, LimitStorage, ResultStorage, ScheduleStorage } from '../storage/storage-features.ts'
@@ -36,6 +37,12 @@ export function checkKeyLimits (storage: JobStorage, option: 'keyRate' | 'holdKe
   if (storage.hasKeyLimits !== true) throw unsupported(option)
 }
 
+/** Returns the fairness key by which a call chooses jobs. @throws RingMQError  INVALID_ARGUMENT; NOT_SUPPORTED */
+export function chosenKey (storage: JobStorage, key: unknown): string | undefined {
+  if (key !== undefined) withFeature(storage, 'limits')
+  return checkedText('key', key, keyBytesMax)
+}
+
 /** @throws RingMQError  NOT_SUPPORTED; INVALID_ARGUMENT if the rate is too slow for the storage */
 export function checkKeyRate (storage: JobStorage, limits: KeyRateLimits): void {
   if (storage.hasSlowKeyRates !== true && isSlowKeyRate(keyRateOf(limits))) {
@@ -54,5 +61,11 @@ const unsupported = (name: string): RingMQError =>
 /** @throws RingMQError  NOT_SUPPORTED */
 export function checkSupport (storage: JobStorage, job: Partial<NewJob>): void {
   if ((job.debounceId ?? job.keepFailedMs) !== undefined) withFeature(storage, 'control')
+  if ((job.retries ?? job.backOffMs) !== undefined && storage.hasJobRetries !== true) {
+    throw new RingMQError(
+      'NOT_SUPPORTED',
+      "only brokers store a job's own retries and backOff; give them to the Task that has the handler"
+    )
+  }
   for (const option of jobFields) if (job[option.field] !== undefined) withFeature(storage, option.storage)
 }

@@ -1,27 +1,9 @@
 /** Searches a topic's jobs in steps, so that the storage serves other calls in between. */
-import { nextTurn } from '../../base/host/real-timers.ts'
 import { jobMatcher, searchBounds } from '../../protocol/domain/job-search.ts'
-import { isUnfinished, type JobInfo, recordStateOf, type StoredRecord } from './storage.ts'
+import { isUnfinished, recordStateOf, type StoredRecord } from './storage.ts'
 import type { JobSearch, SearchPage } from './storage-control.ts'
 
-const foundBytesMax = 64 * 2 ** 20
 const noBody = Buffer.alloc(0)
-
-/** Reads search pages until it has `limit` jobs or `foundBytesMax` bytes of bodies. Returns the jobs sorted by id. */
-export async function searchAll (limit: number, step: (cursor?: string) => Promise<SearchPage>): Promise<JobInfo[]> {
-  const found = new Map<number, JobInfo>()
-  let bytes = 0
-  for (let page = await step();; page = await step(page.cursor)) {
-    for (const job of page.jobs.filter(isUnfinished)) {
-      found.set(job.id, job)
-      bytes += job.body.length
-    }
-    if (page.cursor === undefined || found.size >= limit || bytes >= foundBytesMax) break
-    // Yield between pages: a storage in memory responds without I/O, so the search would block the event loop.
-    await nextTurn()
-  }
-  return [...found.values()].sort((a, b) => a.id - b.id).slice(0, limit)
-}
 
 /**
  * Returns one page of a search: the matches among a limited number of jobs, and the cursor at which to continue.

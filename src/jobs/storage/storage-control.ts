@@ -38,12 +38,11 @@ export interface SearchPage {
 /**
  * Cancelling, pausing and searching jobs. A storage with this feature also supports flows, and follows these rules:
  *
- * - A put with a `debounceId` replaces the topic's *ready* job with that id in place. The job keeps its id, and with
- *   that its place in the order. Everything else is as for a new job: its body, options, delay, attempts and error.
- * - Otherwise the put stores a new job, and in the same atomic change cancels the delayed, blocked or buried job with
- *   the debounce id. While a job with the id is reserved, the new one is blocked, and its delay counts from the put. If
- *   that reservation is released, buried or expires, its job is cancelled in favour of the blocked one. So an older
- *   revision never runs after a newer one. A job holds its debounce id until it finishes.
+ * - A put with a `debounceId` always stores a new job. In the same atomic change, it cancels the topic's delayed, ready,
+ *   blocked or buried job with that id. The new job takes a waiting one's place in the order of ready jobs, so that
+ *   further puts cannot starve it. While a job with the id is reserved, the new one is blocked, and its delay counts from
+ *   the put. If that reservation is released, buried or expires, its job is cancelled in favour of the blocked one. So
+ *   an older revision never runs after a newer one. A job holds its debounce id until it finishes.
  * - A job with `keepFailedMs` is cancelled, as by `cancel`, once it has been buried for that long. A sweep of its topic
  *   does that at once, and sweeps of other topics do it eventually. A kick ends the period, and the next burial starts
  *   a new one.

@@ -2,7 +2,7 @@
 import { sharedByCopies } from '../../base/host/copies.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import type { Job } from '../job.ts'
-import { parsed, parsedStatus, type TaskChildStatus, warnOfDroppedResults } from '../job-status.ts'
+import { parsed, parsedStatus, type TaskChildStatus } from '../job-status.ts'
 import { PermanentError } from '../../client/errors/permanent-error.ts'
 import type { QueueCore } from '../queue/queue-core.ts'
 import type { ResultFormat } from './result-format.ts'
@@ -38,9 +38,7 @@ export class ChildResults {
    * `result` without checking `isResultDropped`. In that case {@link check} throws afterwards.
    */
   async statuses (): Promise<TaskChildStatus[]> {
-    const children = await this.#read()
-    warnOfDroppedResults(this.#job.id, children)
-    return children.map(child => {
+    return (await this.#read()).map(child => {
       const status = { ...parsedStatus(child), id: child.id, topic: child.topic }
       if (child.isResultDropped !== true) return status
       return Object.defineProperties(status, {

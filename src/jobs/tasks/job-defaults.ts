@@ -4,12 +4,12 @@ import { type Duration, requireObject } from '../../client/arguments.ts'
 import { checkedDuration, checkOptions, newJob, type PutOptions, rejection } from '../queue/arguments.ts'
 
 /** The options that all jobs of a task can share. */
-export interface DefaultJobOptions extends Pick<PutOptions, 'priority' | 'ttr' | 'key' | 'keep' | 'keepFailed'> {
+export interface DefaultJobOptions extends Omit<PutOptions, 'idempotencyKey' | 'debounceId'> {
   /** The delay of each job. It does not apply to the runs of a schedule. */
   readonly delay?: Duration | undefined
 }
 
-const names = ['priority', 'delay', 'ttr', ...optionNames] as const
+const names = ['priority', 'delay', 'ttr', ...optionNames, 'retries', 'backOff'] as const
 
 /** Returns a copy of the options. @throws RingMQError  INVALID_ARGUMENT */
 export function checkedDefaults (given: DefaultJobOptions | undefined): DefaultJobOptions | undefined {

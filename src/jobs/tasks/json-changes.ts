@@ -1,60 +1,79 @@
-/** Warns when JSON silently changes what a task stores, for example a `Date` into a string or a `Map` into `{}`. */
+/** Writes and reads a task's JSON, and refuses what would lose its contents on the way, such as a `Map` or a 64-bit id. */
+import { types } from 'node:util'
 import { hasMethods } from '../../base/copy-argument.ts'
-import { warn } from '../../client/warnings.ts'
+import { isDate, isError, isPlainObject } from '../../base/host/realms.ts'
+import { parseExactly, digitsOf } from '../../base/text/exact-json.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+import { PermanentError } from '../../client/errors/permanent-error.ts'
 
 const remedies = {
   value: ', or give the task a `serializer`',
   result: ', or give the task a `resultSerializer`',
   progress: ''
 }
-/** The topics that have had their warning. A program may have a topic for each customer, so their number is limited. */
-const warned = { value: new Set<string>(), result: new Set<string>(), progress: new Set<string>() }
-const warnedMax = 20
-/** The search ends after this many values, which bounds its cost and ends a cycle. */
-const valuesMax = 1000
-/** The items of a list are usually alike, so only the first are examined. */
-const itemsMax = 20
-let valuesLeft = 0
+type Part = keyof typeof remedies
 
-/** Warns once for each topic and part of a job. */
-export function warnIfJsonChanges (topic: string, part: keyof typeof remedies, value: unknown): void {
-  const topics = warned[part]
-  if (topics.size === warnedMax || topics.has(topic)) return
-  valuesLeft = valuesMax
-  let change: string | undefined
+/** Returns undefined for undefined, which JSON lacks. @throws RingMQError  INVALID_ARGUMENT */
+export function toJson (part: Part, value: unknown): string | undefined {
+  let text: string | undefined
   try {
-    change = changeIn(value)
-  } catch {
-    // A getter has thrown. `JSON.stringify` meets the same error, and its caller handles it.
+    text = JSON.stringify(value)
+  } catch (cause) {
+    const problem = `the ${part} cannot be stored as JSON (${(cause as Error | undefined)?.message})`
+    throw new RingMQError('INVALID_ARGUMENT', `${problem}; use only JSON's own types${remedies[part]}`, { cause })
   }
-  if (change === undefined) return
-  topics.add(topic)
-  warn(
-    `a job of ${topic} is stored as JSON, which does not preserve ${part}${change}; ` +
-      `use only JSON's own types${remedies[part]}`
-  )
+  // The value has no cycle, because it was written.
+  const loss = lossIn(value)
+  if (loss === undefined) return text
+  const remedy = loss.endsWith('(Promise)') ? 'await it first' : `use only JSON's own types${remedies[part]}`
+  throw new RingMQError('INVALID_ARGUMENT', `JSON would lose the contents of ${part}${loss}; ${remedy}`)
 }
 
-/** Returns the path and kind of the first thing that JSON changes. An undefined field reads the same afterwards. */
-function changeIn (value: unknown): string | undefined {
-  valuesLeft--
-  if (value === null || value === undefined || typeof value === 'string' || typeof value === 'boolean') return undefined
+/** Returns the path and kind of the first thing that JSON would empty. What has `toJSON` chooses its own form. */
+function lossIn (value: unknown): string | undefined {
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : ` (${value})`
-  if (typeof value !== 'object') return ` (${typeof value})`
-  if (Array.isArray(value)) return changeInList(value)
-  if (hasMethods(value)) return ` (${value.constructor.name})`
-  for (const name in value) {
-    if (valuesLeft <= 0) break
-    const change = changeIn(value[name as keyof object])
-    if (change !== undefined) return `.${name}${change}`
+  if (typeof value === 'function' || typeof value === 'symbol') return ` (${typeof value})`
+  if (typeof value !== 'object' || value === null) return undefined
+  if (typeof (value as Date).toJSON === 'function') {
+    return isDate(value) && Number.isNaN(value.getTime()) ? ' (Invalid Date)' : undefined
+  }
+  if (Array.isArray(value)) {
+    for (let index = 0; index < value.length; index++) {
+      const loss = lossIn(value[index])
+      if (loss !== undefined) return `[${index}]${loss}`
+    }
+    return undefined
+  }
+  const isPlain = Boolean(isPlainObject(value))
+  if (!isPlain && hidesContents(value)) return ` (${value.constructor?.name || 'object'})`
+  for (const name of Object.keys(value)) {
+    const field: unknown = value[name as keyof object]
+    // An instance's own functions are methods, which no handler expects.
+    const loss = !isPlain && typeof field === 'function' ? undefined : lossIn(field)
+    if (loss !== undefined) return `.${name}${loss}`
   }
   return undefined
 }
 
-function changeInList (list: readonly unknown[]): string | undefined {
-  for (let index = 0; index < list.length && index < itemsMax && valuesLeft > 0; index++) {
-    const change = list[index] === undefined ? ' (undefined)' : changeIn(list[index])
-    if (change !== undefined) return `[${index}]${change}`
+/** Whether an instance keeps its contents elsewhere than in its fields. Query builders are thenables. */
+const hidesContents = (value: object): boolean =>
+  types.isMap(value) || types.isSet(value) || isError(value) || typeof (value as Promise<0>).then === 'function' ||
+  (Object.keys(value).length === 0 && hasMethods(value))
+
+/** A number holds every integer with fewer digits. */
+const mayRound = /\d{16}/
+
+/** @throws SyntaxError; RingMQError  DESERIALIZER_FAILED if an integer would get other digits, which no retry mends */
+export function fromJson (part: Part, text: string): unknown {
+  if (mayRound.test(text)) {
+    JSON.stringify(parseExactly(text), (_name, value: unknown) => {
+      const digits = digitsOf(value)
+      if (digits === undefined || !/^-?\d+$/.test(digits)) return value
+      const message = `the ${part} has the integer ${digits}, which a number would round; send it as text${
+        remedies[part]
+      }`
+      throw new RingMQError('DESERIALIZER_FAILED', message, { cause: new PermanentError('no retry helps') })
+    })
   }
-  return undefined
+  return JSON.parse(text)
 }

@@ -3,7 +3,7 @@ import { isBytes } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import { parsed } from '../job-status.ts'
 import { failureOf } from '../queue/feature-arguments.ts'
-import { warnIfJsonChanges } from './json-changes.ts'
+import { toJson } from './json-changes.ts'
 
 /** Turns what a handler returns into the stored result, and that into what the job's readers get. */
 export interface ResultSerializer<Result, Read = Result> {
@@ -28,11 +28,7 @@ export class ResultFormat {
   }
 
   write (result: unknown): string | Uint8Array {
-    if (this.#serializer === undefined || result === undefined) {
-      const text = JSON.stringify(result) ?? ''
-      warnIfJsonChanges(this.topic, 'result', result)
-      return text
-    }
+    if (this.#serializer === undefined || result === undefined) return toJson('result', result) ?? ''
     try {
       const bytes = this.#serializer.serialize(result)
       if (isBytes(bytes)) return bytes

@@ -8,19 +8,21 @@ import {
   type RetryRules
 } from '../../client/attempts/retry-rules.ts'
 import { jobWaitDaysMax } from '../../client/durations.ts'
-import { invalidArgument } from '../../client/errors/error.ts'
+import { invalidArgument, type RingMQError } from '../../client/errors/error.ts'
 import {
   checkedCount,
   checkedDuration,
   checkedTopic,
   checkOptions,
   type PutOptions,
+  rejection,
   requireUnit
 } from '../queue/arguments.ts'
 import type { Job } from '../job.ts'
 import type { TaskChildStatus, TaskStatus } from '../job-status.ts'
 import { checkedDefaults, type DefaultJobOptions } from './job-defaults.ts'
 import type { Json } from './json.ts'
+import { fromJson, toJson } from './json-changes.ts'
 import { ResultFormat, type ResultSerializer } from './result-format.ts'
 
 /**
@@ -73,8 +75,8 @@ export interface JobContext<Progress = unknown> extends AttemptContext {
   }
   /**
    * Returns the statuses of the job's children, for a handler that can do without some results. Results are parsed as
-   * JSON. One that is not JSON comes as a string, or as a Buffer if it is not UTF-8. A result that could not be stored
-   * causes a warning. If the handler reads it and never looks at `isResultDropped`, its job is buried.
+   * JSON. One that is not JSON comes as a string, or as a Buffer if it is not UTF-8. If the handler reads a result that
+   * could not be stored, and never looks at `isResultDropped`, its job is buried.
    */
   readonly children: <Result = unknown>() => Promise<Array<TaskChildStatus<Result>>>
 }
@@ -92,22 +94,34 @@ export interface ResultSource<Result, Read = Json<Result>> {
 }
 
 /**
- * Options of `new Task()`. `T` is the type of its values, `Result` what its handler returns, `Progress` what it
- * reports, and `Read` the type of a stored result.
+ * The `Value` that a handler gets. The branch that never applies lets TypeScript infer `T` from the handler.
+ *
+ * @opaque
  */
-export interface TaskOptions<T, Result = unknown, Progress = unknown, Read = Json<Result>> {
+export type Received<T, Value> = [T] extends [never] ? T : NoInfer<Value>
+
+/**
+ * Options of `new Task()`. `T` is the type of its values, `Result` what its handler returns, `Progress` what it
+ * reports, `Read` the type of a stored result, and `Value` that of a stored value.
+ */
+export interface TaskOptions<T, Result = unknown, Progress = unknown, Read = Json<Result>, Value = Json<T>> {
   /** The name of the tube that holds the task's jobs. */
   readonly topic: string
   /**
    * Processes one job. The job is complete when the handler returns. It is retried later if the handler throws, or
    * buried at once for a {@link PermanentError}. A crash or the timeout of `close` can also repeat a job, so the
-   * handler must be safe to run twice. A task that only puts jobs needs no handler.
+   * handler must be safe to run twice. A task that only puts jobs has no handler, and no options for one.
    *
    * If the job was put with `keep` or is a child in a flow, the return value is stored as JSON of at most 64 KiB. If
    * that fails, `onError` is called, and the job completes with `isResultDropped`.
    */
-  readonly handler?: ((value: T, context: JobContext<Progress>) => Result | PromiseLike<Result>) | undefined
-  /** Converts values to job bodies and back; JSON by default. It does not apply to results. */
+  readonly handler?:
+    ((value: Received<T, Value>, context: JobContext<Progress>) => Result | PromiseLike<Result>) |
+    undefined
+  /**
+   * Converts values to job bodies and back. It does not apply to results. The default is JSON, which turns a `Date` into
+   * a string, and refuses what it would empty, such as a `Map`, `Set` or promise.
+   */
   readonly serializer?: Serializer<T> | undefined
   /** Converts results to bytes and back; JSON by default. Workers and the readers of results need the same one. */
   readonly resultSerializer?: ResultSerializer<Result, Read> | undefined
@@ -152,6 +166,7 @@ const optionNames = [
   'onGiveUp',
   'onError'
 ] as const satisfies ReadonlyArray<keyof TaskOptions<unknown>>
+const workerNames = ['concurrency', 'retries', 'crashRetries', 'backOff', 'timeout', 'onGiveUp', 'onError'] as const
 const defaultRetries = 3
 
 /** The options of a task, with their defaults. */
@@ -176,7 +191,7 @@ export function taskSettings (options: Partial<TaskOptions<unknown>> = {}): Task
     if (callback !== undefined && typeof callback !== 'function') throw invalidArgument(name, callback, 'a function')
   }
   requireUnit('timeout', options.timeout)
-  return {
+  const settings = {
     topic: checkedTopic(topic),
     handler,
     serializer,
@@ -190,10 +205,19 @@ export function taskSettings (options: Partial<TaskOptions<unknown>> = {}): Task
     onGiveUp,
     onError
   }
+  const idle = handler === undefined ? workerNames.find(name => options[name] !== undefined) : undefined
+  if (idle !== undefined) throw needsHandler(idle)
+  return settings
+}
+
+/** Returns the error for an option or call that acts only where the jobs run. */
+export function needsHandler (name: string): RingMQError {
+  const other = name === 'retries' || name === 'backOff' ? ', or with brokers move it into defaultJobOptions' : ''
+  return rejection(`${name} does nothing on a task without a handler; use it on the task that runs the jobs${other}`)
 }
 
 /** The default serializer. A `Task<void>` has the value `undefined`, which JSON lacks, so it gets an empty body. */
 export const json: Serializer<unknown> = {
-  serialize: value => value === undefined ? '' : JSON.stringify(value),
-  deserialize: body => body.length === 0 ? undefined : JSON.parse(String(body))
+  serialize: value => toJson('value', value) ?? '',
+  deserialize: body => body.length === 0 ? undefined : fromJson('value', String(body))
 }

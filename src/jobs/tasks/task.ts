@@ -2,41 +2,59 @@
 import { recogniseCopies } from '../../base/host/copies.ts'
 import { isPlainObject, isUint8Array } from '../../base/host/realms.ts'
 import { refuseSurplusArguments } from '../../client/surplus-arguments.ts'
-import { RingMQError, shown } from '../../client/errors/error.ts'
+import { suggestion } from '../../base/text/nearest.ts'
+import { shown } from '../../client/errors/error.ts'
 import type { JobScheduleTiming } from '../../client/schedule-timing.ts'
-import { warnOnce } from '../../client/warnings.ts'
 import {
   checkedDuration,
   checkOptions,
   mapBatch,
+  putCallNames,
   putOptionNames,
   type PutOptions,
   rejecting,
-  rejection
+  rejection,
+  type TransactionOption
 } from '../queue/arguments.ts'
 import { resultFormats } from './child-results.ts'
 import type { EmptyOptions } from '../queue/emptying.ts'
 import type { Flow, FlowChild, ScheduledJob } from '../queue/feature-arguments.ts'
-import { cancelById, findJob } from '../queue/by-id.ts'
+import { cancelById, deleteById, findRecord, getRecord, type JobChoice, noJob, withChosen } from '../queue/by-id.ts'
 import { changes } from '../queue/relations.ts'
 import { coreOf, type JobQueue } from '../job-queue.ts'
-import { type JobStatus, parsed, parsedStatus, type TaskStatus, type WaitForOptions } from '../job-status.ts'
+import type { JobRecord, RawJobRecord } from '../job-record.ts'
+import { type JobStatus, parsed, type TaskStatus, type WaitForOptions } from '../job-status.ts'
 import { type DefaultJobOptions, withDefaults } from './job-defaults.ts'
 import type { Json } from './json.ts'
-import { warnIfJsonChanges } from './json-changes.ts'
-import type { StopOptions } from '../queue/queue-options.ts'
+import { advice } from '../queue/option-advice.ts'
+import type { QueueCore } from '../queue/queue-core.ts'
+import type { ListOptions, StopOptions } from '../queue/queue-options.ts'
+import { readStatus, waitForJob } from '../queue/statuses.ts'
 import type { AddedJob } from '../storage/storage-control.ts'
 import type { TaskEvents } from './task-events.ts'
-import { json, type Serializer, type TaskOptions, taskSettings, type ValueToPut } from './task-options.ts'
+import { needsHandler, type Serializer, type TaskOptions, taskSettings, type ValueToPut } from './task-options.ts'
 import { TaskWorkers } from './task-workers.ts'
 
 const batchJobNames = ['value', ...putOptionNames]
+
+/** In BullMQ, a job's name comes first and its data second, where a task expects options. */
+function refuseJobName (call: string, text: string, options: object): void {
+  for (const name in typeof options === 'object' ? options : {}) {
+    if (putCallNames.includes(name)) continue
+    // A short word is close to some option by chance.
+    const hint = advice.has(name) ? `; ${advice.get(name)}` : name.length > 4 ? suggestion(name, putCallNames) : ''
+    const form = `${call}({ name: ${shown(text)}, … })`
+    throw rejection(
+      `there is no option ${name}${hint}; the call is ${call}(value, options), so name a job in its value: ${form}`
+    )
+  }
+}
 
 /**
  * A kind of job, with the handler that processes it. A process that only puts jobs leaves the handler out.
  * TypeScript infers the types from the handler. It infers none once you write a type argument, so the results of a
  * `new Task<Order>` are `unknown`. `Read` is the type of a stored result. If you write the type arguments of a task
- * with a `resultSerializer`, include it.
+ * with a `resultSerializer`, include it. `Value` is the type of a stored value: `Json<T>`, or `T` with a `serializer`.
  *
  * @example
  * const emails = new Task(queue, {
@@ -46,43 +64,59 @@ const batchJobNames = ['value', ...putOptionNames]
  * emails.start()
  * await emails.put({ to: 'anna@example.com' }, { delay: '5m' })
  */
-export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> {
+export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>, Value = Json<T>> {
   readonly #topic: string
+  readonly #hasHandler: boolean
   readonly #queue: JobQueue
   readonly #serializer: Serializer<T>
   readonly #defaults: DefaultJobOptions | undefined
   readonly #workers: TaskWorkers
 
   /** @throws RingMQError  INVALID_ARGUMENT */
-  constructor (queue: JobQueue, options: TaskOptions<T, Result, Progress, Read>) {
+  constructor (
+    queue: JobQueue,
+    options: TaskOptions<T, Result, Progress, Read, T> & {
+      readonly serializer: { deserialize(body: Buffer): Value | NoInfer<T> }
+    }
+  )
+  constructor (queue: JobQueue, options: TaskOptions<T, Result, Progress, Read, Value>)
+  constructor (queue: JobQueue, options: object) {
     const core = coreOf(queue)
     const settings = taskSettings(options as TaskOptions<unknown>)
     this.#topic = settings.topic
+    this.#hasHandler = settings.handler !== undefined
     this.#queue = queue
     this.#serializer = settings.serializer as Serializer<T>
     this.#defaults = settings.jobDefaults
     this.#workers = new TaskWorkers(core, { ...settings, handler: settings.handler?.bind(this) })
     resultFormats.set(this, settings.resultFormat)
+    core.usedTopics.add(settings.topic)
   }
 
   /** Puts a job for this value. @returns its id */
-  put (value: T, options: PutOptions = {}): Promise<number> {
-    return rejecting(() => this.#queue.put(this.#topic, this.#bodyOf(value), withDefaults(options, this.#defaults)))
+  put (value: T, options: PutOptions & TransactionOption = {}): Promise<number> {
+    return rejecting(options, () => {
+      if (typeof value === 'string') refuseJobName('put', value, options)
+      return this.#queue.put(this.#topic, this.#serializer.serialize(value), withDefaults(options, this.#defaults))
+    })
   }
 
   /** Puts a job for this value. `isNew` is false if a job with the same idempotency key already exists. */
-  add (value: T, options: PutOptions = {}): Promise<AddedJob> {
-    return rejecting(() => this.#queue.add(this.#topic, this.#bodyOf(value), withDefaults(options, this.#defaults)))
+  add (value: T, options: PutOptions & TransactionOption = {}): Promise<AddedJob> {
+    return rejecting(options, () => {
+      if (typeof value === 'string') refuseJobName('add', value, options)
+      return this.#queue.add(this.#topic, this.#serializer.serialize(value), withDefaults(options, this.#defaults))
+    })
   }
 
   /**
-   * Puts up to 10,000 jobs at once, each with its own options. If one of them is invalid, none is stored.
+   * Puts up to 10,000 jobs or 24 MiB at once, each with its own options. Either all of them are stored, or none.
    *
    * @returns their ids, in the same order
    *
    * @example await resize.putBatch([{ value: 'cat.png' }, { value: 'dog.png', priority: 1 }])
    */
-  putBatch (jobs: ReadonlyArray<ValueToPut<T>>): Promise<number[]> {
+  putBatch (jobs: ReadonlyArray<ValueToPut<T>>, options: TransactionOption = {}): Promise<number[]> {
     const convert = (job: ValueToPut<T>): FlowChild => {
       if (!('value' in Object(job))) {
         const given = isPlainObject(job) ? `{ ${Object.keys(job).slice(0, 5).join(', ')} }` : shown(job)
@@ -92,7 +126,7 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
       const { value, ...options } = job
       return this.#jobOf(value, options)
     }
-    return rejecting(() => this.#queue.putBatch(mapBatch(jobs, convert)))
+    return rejecting(options, () => this.#queue.putBatch(mapBatch(jobs, convert), options))
   }
 
   /**
@@ -104,13 +138,13 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
    * const children = photos.map(photo => resize.child(photo))
    * const id = await zip.putFlow('holiday', { keep: '1h', children })
    */
-  putFlow (value: T, options: Omit<Flow, 'topic' | 'body'>): Promise<number> {
-    return rejecting(() => this.#queue.putFlow(this.#jobOf(value, options)))
+  putFlow (value: T, options: Omit<Flow, 'topic' | 'body'> & TransactionOption): Promise<number> {
+    return rejecting(options, () => this.#queue.putFlow(this.#jobOf(value, options)))
   }
 
   /** Puts a flow. `isNew` is false if a job with the root's idempotency key already exists. */
-  addFlow (value: T, options: Omit<Flow, 'topic' | 'body'>): Promise<AddedJob> {
-    return rejecting(() => this.#queue.addFlow(this.#jobOf(value, options)))
+  addFlow (value: T, options: Omit<Flow, 'topic' | 'body'> & TransactionOption): Promise<AddedJob> {
+    return rejecting(options, () => this.#queue.addFlow(this.#jobOf(value, options)))
   }
 
   /** Returns a description of a job for this value, to list in a flow's `children`. Nothing is stored yet. */
@@ -136,17 +170,20 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
    * Cancels a job of this task by its id or idempotency key. It works like `queue.cancel`.
    *
    * @returns false if the job has finished already
-   * @throws RingMQError  NOT_FOUND, also for an unfinished job of another topic
+   * @throws RingMQError  NOT_FOUND, also for a job of another topic
    */
   async cancel (job: number | { readonly idempotencyKey: string }): Promise<boolean> {
-    if (typeof job === 'object') return await this.#queue.cancel({ ...job, topic: this.#topic })
-    const core = coreOf(this.#queue)
-    return await core.call(async storage => {
-      // Check the topic: the id may be that of any topic's job, and often comes unchecked from a web request.
-      const { topic = this.#topic } = await findJob(storage, job) ?? {}
-      if (topic !== this.#topic) throw new RingMQError('NOT_FOUND', `job ${job} is no job of ${shown(this.#topic)}`)
-      return await cancelById(core, job)
-    }, changes.job(job))
+    return await this.#change(job, cancelById)
+  }
+
+  /**
+   * Removes a job of this task by its id or idempotency key, and frees that key. A kept job is forgotten with its
+   * result, and one that has not ended is cancelled.
+   *
+   * @throws RingMQError  NOT_FOUND, also for a job of another topic
+   */
+  async delete (job: number | { readonly idempotencyKey: string }): Promise<void> {
+    await this.#change(job, deleteById)
   }
 
   /**
@@ -160,13 +197,35 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
     return await this.#queue.empty(this.#topic, options)
   }
 
-  /** Returns the state of a job, with the handler's result or progress deserialized. */
-  async status (id: number): Promise<TaskStatus<Result, Progress, Read>> {
-    return this.#parsed(id, await this.#queue.status(id))
+  /**
+   * Returns the record of one of this task's jobs, by its id or idempotency key. A job that has ended is known only for
+   * its `keep`. `value` is absent if it cannot be deserialized.
+   *
+   * @example const { state, attempts, error } = await emails.get({ idempotencyKey: 'welcome-17' }) ?? {}
+   */
+  async get (
+    job: number | { readonly idempotencyKey: string }
+  ): Promise<JobRecord<Value, Read, Json<Progress>> | undefined> {
+    const record = await getRecord(coreOf(this.#queue), this.#choiceOf(job), this.#topic)
+    return record && this.#decoded(record)
   }
 
   /**
-   * Waits for a job as `queue.waitFor` does, and returns its status with the handler's result deserialized.
+   * Iterates over the records of this task's jobs. It works like `queue.list`.
+   *
+   * @example for await (const { id, error } of emails.list({ state: 'failed' })) console.log(id, error)
+   */
+  list (options: ListOptions = {}): AsyncGenerator<JobRecord<Value, Read, Json<Progress>>> {
+    return this.#decodedAll(this.#queue.list(this.#topic, options))
+  }
+
+  /** Returns the state of a job, with its result or progress deserialized. A job of another topic is `unknown`. */
+  async status (id: number): Promise<TaskStatus<Result, Progress, Read>> {
+    return this.#parsed(id, await readStatus(coreOf(this.#queue), id, this.#topic))
+  }
+
+  /**
+   * Waits for one of this task's jobs as `queue.waitFor` does, and returns its status with the result deserialized.
    *
    * @example const { state, result } = await resize.waitFor(await resize.put('cat.png', { keep: '1m' }))
    */
@@ -176,9 +235,9 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
   ): Promise<TaskStatus<Result, Progress, Read>> {
     const { onProgress: report } = options
     const onProgress = typeof report === 'function'
-      ? (bytes: Buffer) => report(parsed(bytes) as Json<Progress>)
+      ? (bytes: Buffer) => report(parsed(bytes, 'progress') as Json<Progress>)
       : report
-    return this.#parsed(id, await this.#queue.waitFor(id, { ...options, onProgress }))
+    return this.#parsed(id, await waitForJob(coreOf(this.#queue), id, { ...options, onProgress }, this.#topic))
   }
 
   /**
@@ -188,13 +247,17 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
    *
    * @example resize.on('failed', ({ job, error, willRetry }) => console.log(job.id, error, willRetry))
    */
-  on<Name extends keyof TaskEvents> (event: Name, listener: (event: TaskEvents<T, Result>[Name]) => unknown): this {
+  on<Name extends keyof TaskEvents> (event: Name, listener: (event: TaskEvents<Value, Result>[Name]) => unknown): this {
+    if (!this.#hasHandler) throw needsHandler(`on(${shown(event)})`)
     this.#workers.listeners.add(event, listener)
     return this
   }
 
   /** Removes a listener that was added with {@link on}. */
-  off<Name extends keyof TaskEvents> (event: Name, listener: (event: TaskEvents<T, Result>[Name]) => unknown): this {
+  off<Name extends keyof TaskEvents> (
+    event: Name,
+    listener: (event: TaskEvents<Value, Result>[Name]) => unknown
+  ): this {
     this.#workers.listeners.remove(event, listener)
     return this
   }
@@ -222,10 +285,25 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
     await this.close()
   }
 
-  #bodyOf (value: T): string | Uint8Array {
-    const body = this.#serializer.serialize(value)
-    if (this.#serializer === json) warnIfJsonChanges(this.#topic, 'value', value)
-    return body
+  #choiceOf (job: number | { readonly idempotencyKey: string }): JobChoice {
+    if (typeof job !== 'object' || job === null) return job
+    checkOptions(job, ['idempotencyKey'])
+    return { ...job, topic: this.#topic }
+  }
+
+  async #change<R> (
+    job: number | { readonly idempotencyKey: string },
+    change: (core: QueueCore, id: number, name: string) => Promise<R>
+  ): Promise<R> {
+    const core = coreOf(this.#queue)
+    return await withChosen(core, this.#choiceOf(job), changes, async (id, name) => {
+      // Check the topic: the id may be that of any topic's job, and often comes unchecked from a web request.
+      if (typeof job === 'number' && await findRecord(core.storage, job, this.#topic) === undefined) {
+        throw noJob(`of ${shown(this.#topic)} ${name}`)
+      }
+      if (id === undefined) throw noJob(name)
+      return await change(core, id, name)
+    })
   }
 
   #jobOf<Options extends object> (
@@ -233,7 +311,7 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
     options: Options,
     defaults = this.#defaults
   ): Options & Pick<FlowChild, 'topic' | 'body'> {
-    const body = this.#bodyOf(value)
+    const body = this.#serializer.serialize(value)
     // Bytes are copied, because a serializer may reuse its buffer for the next job of a batch or flow.
     return {
       ...withDefaults(options, defaults),
@@ -242,14 +320,30 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
     }
   }
 
-  #parsed (id: number, { result: bytes, ...status }: JobStatus): TaskStatus<Result, Progress, Read> {
-    if (status.isResultDropped === true) {
-      warnOnce(`job ${id} is done, but its result could not be stored; isResultDropped says so`, 'dropped result')
-    }
-    const hasResult = status.state === 'done' && status.isResultDropped !== true
+  /** Deserializes the result and progress of a status or record. */
+  #parsed<Parsed> (id: number, { result: bytes, progress, ...rest }: JobStatus | RawJobRecord): Parsed {
+    const hasResult = rest.state === 'done' && rest.isResultDropped !== true
     const result = hasResult ? resultFormats.get(this)!.read(id, bytes) : undefined
-    return { ...parsedStatus(status), ...result !== undefined && { result } } as TaskStatus<Result, Progress, Read>
+    return {
+      ...rest,
+      ...result !== undefined && { result },
+      ...progress !== undefined && { progress: parsed(progress, 'progress') }
+    } as Parsed
+  }
+
+  #decoded ({ body, ...raw }: RawJobRecord): JobRecord<Value, Read, Json<Progress>> {
+    const record = this.#parsed<JobRecord<Value, Read, Json<Progress>>>(raw.id, raw)
+    try {
+      return body === undefined ? record : { ...record, value: this.#serializer.deserialize(body) as unknown as Value }
+    } catch {
+      // Such a job has failed for that reason, and its record is how a program finds it.
+      return record
+    }
+  }
+
+  async *#decodedAll (records: AsyncIterable<RawJobRecord>): AsyncGenerator<JobRecord<Value, Read, Json<Progress>>> {
+    for await (const record of records) yield this.#decoded(record)
   }
 }
 recogniseCopies(Task, 'Task')
-refuseSurplusArguments(Task, ['put', 'add', 'child', 'setSchedule', 'empty', 'waitFor', 'close'])
+refuseSurplusArguments(Task, ['put', 'add', 'putBatch', 'child', 'setSchedule', 'empty', 'list', 'waitFor', 'close'])

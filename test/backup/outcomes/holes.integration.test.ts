@@ -42,7 +42,7 @@ t.test('a hole swallows the ends of transactions, messages and jobs, of which la
   const halves = sdk.halfMessageProducer({ group: 'shop', topics: [topic], listener })
   const stateOf = async ({ sdk }: Running, message: string) => (await sdk.delayedProducer().query(message)).state
   const useNames = async (value: string) => {
-    await jobs.put('mail', value, { idempotencyKey: 'key' })
+    await jobs.put('mail', value, { idempotencyKey: 'key', keep: 0 })
     await jobs.setSchedule('report', { topic: 'reports', body: value }, yearly)
     return (await delayed.send({ topic, value, delay, delayName: 'key' })).id
   }

@@ -338,6 +338,7 @@ export const jobCases: Cases<JobScene> = {
   'JobQueue.release': reserved(job => [job, { priority: 6, delay: '1h', error: new Error('no') }]),
   'JobQueue.bury': reserved(job => [job, { priority: 6, error: new Error('no') }]),
   'JobQueue.touch': reserved(job => [job, { progress: bytes('half') }]),
+  'JobQueue.pause': steps(queue(topic => [topic, { force: true }]), ({ other, topic }) => other.isPaused(topic)),
   'JobQueue.setLimits': steps(queue(topic => [topic, { concurrency: 3 }]), ({ other, topic }) => other.limits(topic)),
   'JobQueue.setSchedule': steps(queue(topic => [topic, flow(topic), yearly()]), readRun),
   'JobQueue.pauseSchedule': steps(jobScheduled, ownSchedule, readJobSchedule),
@@ -357,6 +358,7 @@ export const jobCases: Cases<JobScene> = {
   }, readJobs),
   'Task.setSchedule': steps(task(topic => [topic, value(), yearly(), options()]), readRun),
   'Task.cancel': steps(putOne, task(() => [{ idempotencyKey: 'id' }])),
+  'Task.delete': steps(putOne, task(() => [{ idempotencyKey: 'id' }]), readJobs),
   'JobContext.postpone': async ({ call, task, other, topic }) => {
     await other.put(topic, '')
     const { promise: postponed, resolve } = Promise.withResolvers()
@@ -401,8 +403,20 @@ export const storeNothing: Readonly<Record<string, readonly string[]>> = {
   Reader: ['fetch', 'seek'],
   Table: ['get', 'has', 'forEach'],
   DeadLetters: ['list', 'withDeserializers'],
-  JobQueue: ['holds', 'reserve', 'reserveBatch', 'search', 'peekNext', 'peekBatch', 'waitFor', 'getSchedule'],
+  JobQueue: [
+    'holds',
+    'reserve',
+    'reserveBatch',
+    'get',
+    'list',
+    'stats',
+    'search',
+    'peekNext',
+    'peekBatch',
+    'waitFor',
+    'getSchedule'
+  ],
   BrokerClock: ['advance'],
-  Task: ['waitFor', 'on', 'off'],
+  Task: ['get', 'list', 'waitFor', 'on', 'off'],
   JobContext: ['results']
 }

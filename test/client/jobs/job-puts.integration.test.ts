@@ -14,7 +14,7 @@ t.test('the puts of one turn share a request, and one that the leader refuses fa
   const spoiled = (job: { body: Uint8Array }) => String(Buffer.from(job.body)) === '50' ? { ...job, ttrMs: -1 } : job
   tap.alter = (api, request) => api === 'jobPut' ? { ...request, jobs: request.jobs.map(spoiled) } : undefined
   const outcomes = await Promise.allSettled(
-    bodies.map(body => queue.put('b', body, body === '90' ? { idempotencyKey: body } : {}))
+    bodies.map(body => queue.put('b', body, body === '90' ? { idempotencyKey: body, keep: 0 } : {}))
   )
   t.same(bodies.filter((_, index) => outcomes[index]!.status === 'rejected'), ['50'])
   t.same((await queue.peekBatch('b', 'ready', 1000)).map(({ body }) => String(body)), bodies.toSpliced(50, 1))
@@ -26,7 +26,7 @@ t.test('a put does not overtake one that the leader has rejected for now', async
   await queue.put('warm', '')
   let count = 0
   tap.alter = (api, request) => api === 'jobPut' && ++count === 1 ? { ...request, follows: 2 ** 50 } : undefined
-  const added = await Promise.all(['old', 'new'].map(body => queue.add('a', body, { idempotencyKey: 'key' })))
+  const added = await Promise.all(['old', 'new'].map(body => queue.add('a', body, { idempotencyKey: 'key', keep: 0 })))
   t.same(added, [{ id: 2, isNew: true }, { id: 2, isNew: false }])
   t.equal(count, 4)
 })

@@ -90,7 +90,7 @@ for (const how of ['drop', 'reset'] as const) {
       queue.put('a', 'plain'),
       queue.putFlow({ topic: 'b', body: '', children: [{ topic: 'a', body: 'child' }] }),
       queue.delete(job),
-      queue.pause('c'),
+      queue.pause('c', { force: true }),
       send(),
       client.admin().createTopic({ name: 'bills' })
     ])
@@ -111,7 +111,7 @@ t.test('calls succeed again if every response takes half of the timeout', async 
   const { proxy, queue: patient } = await start(t)
   const queue = open(t, { brokers: proxy.address, timeout: 2000 }).jobs()
   proxy.delay('responses', 1000)
-  await until(() => queue.put('a', 'slow', { idempotencyKey: 'key' }).then(() => true, () => false))
+  await until(() => queue.put('a', 'slow', { idempotencyKey: 'key', keep: 0 }).then(() => true, () => false))
   t.same(await bodiesOf(patient, 'a'), ['slow'])
 })
 
@@ -151,7 +151,7 @@ t.test('puts whose responses are lost are stored once, in the order of their cal
     proxy[event]()
     for (const name of names) {
       bodies.push(`${bodies.length}`)
-      const options = name === 'n7' ? { idempotencyKey: bodies.at(-1) } : {}
+      const options = name === 'n7' ? { idempotencyKey: bodies.at(-1), keep: 0 } : {}
       puts.push(queue.put('a', bodies.at(-1)!, options).catch(error => error.code))
     }
     await sleep(100)
@@ -164,14 +164,14 @@ t.test('related calls keep their order through an outage', async t => {
   const { proxy, queue } = await start(t)
   proxy.goAway()
   const earlier = names.flatMap(name => [
-    queue.put('a', 'old', { idempotencyKey: name }),
-    queue.pause(name),
+    queue.put('a', 'old', { idempotencyKey: name, keep: 0 }),
+    queue.pause(name, { force: true }),
     queue.setSchedule(name, { topic: 'b', body: '' }, { every: '1d' })
   ])
   await sleep(1000)
   const later = names.flatMap(name => [
     new Task(queue, { topic: 'a' }).cancel({ idempotencyKey: name }),
-    queue.put('a', name, { idempotencyKey: name }),
+    queue.put('a', name, { idempotencyKey: name, keep: 0 }),
     queue.resume(name),
     queue.deleteSchedule(name)
   ])
@@ -187,6 +187,7 @@ t.test('a first copy that arrives after its retry undoes no later call', async t
   await queue.put('held', '')
   const job = (await queue.reserve('held'))!
   await queue.touch(job, { progress: '0' })
+  await queue.pause('a', { force: true })
   proxy.delay('requests', 3000)
   const calls = Promise.all([
     queue.resume('a'),

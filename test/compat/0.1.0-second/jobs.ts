@@ -61,7 +61,7 @@ export async function checkJobs (t: Test, storage: JobStorage, topic: string, id
     t.hasStrict(found, { id: ids[name], topic, state, priority, attempts, ttrMs: dayMs }, name)
     t.strictSame(found?.body, bodyOf(name))
     if (state === 'delayed' || state === 'reserved') {
-      const { remainingMs } = found!
+      const { remainingMs = 0 } = found!
       t.ok(remainingMs > dayMs - slackMs && remainingMs <= dayMs, `${name} has ${remainingMs} ms left`)
     }
     if (uniqueId !== undefined) t.same(await storage.put([newJob(topic, name)]), [ids[name]], 'its own id is taken')

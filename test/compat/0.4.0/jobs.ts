@@ -22,8 +22,8 @@ export async function storeRuns (given: JobStorage, prefix: string): Promise<Bur
 
 export async function checkRuns (t: Test, given: JobStorage, prefix: string, ids: BurialIds): Promise<void> {
   const storage = given as FullStorage
-  t.hasStrict(await storage.find(ids.debounced), { state: 'buried', wasDebounced: true })
-  t.notOk((await storage.find(ids.plain))!.wasDebounced)
+  t.hasStrict(await storage.find(ids.debounced), { state: 'buried' })
+  t.hasStrict(await storage.find(ids.plain), { state: 'buried' })
   t.hasStrict(await storage.findSchedule(`${prefix}-waiting`), { timing: waiting, isPaused: true })
 }
 

@@ -1,6 +1,6 @@
 /** Cancelling, debounce, pauses, searches, stack traces and trace context. */
-import { JobQueue } from '../../../src/jobs/job-queue.ts'
-import type { JobState, JobInfo } from '../../../src/jobs/storage/storage.ts'
+import type { JobInfo } from '../../../src/jobs/storage/storage.ts'
+import type { RecordState } from '../../../src/protocol/domain/record-states.ts'
 import { until } from '../../support/until.ts'
 import { newJob } from '../kit.ts'
 import {
@@ -12,7 +12,6 @@ import {
   type FullStorage,
   hourMs,
   kicked,
-  opened,
   reaches,
   resultOf,
   take,
@@ -26,12 +25,12 @@ async function debounced (storage: FullStorage, text: string, more = {}): Promis
   return (await storage.put([newJob('a', { ...bodyOf(text), debounceId: 'd', ...more })]))[0]!
 }
 
-async function search (storage: FullStorage, text: string, state?: JobState): Promise<string[]> {
+async function search (storage: FullStorage, text: string, state?: RecordState): Promise<string[]> {
   const found = new Map<number, JobInfo>()
   let cursor: string | undefined
   do {
     const page = await storage.search('a', { text, state, cursor })
-    for (const job of page.jobs) found.set(job.id, job)
+    for (const job of page.jobs) found.set(job.id, job as JobInfo)
     cursor = page.cursor
   } while (cursor !== undefined)
   return bodiesOf([...found.values()]).sort()
@@ -130,35 +129,34 @@ export function control (check: Check): void {
       else if (how === 'expired') await advance(61_000)
       else await end(storage, running, how === 'buried' ? { to: 'buried' } : how === 'released' ? kicked : deleted)
       t.strictSame(bodiesOf(await takeSoon(storage, 'a')), ['3'])
-      const buried = Number(how === 'buried')
-      t.strictSame((await storage.counts()).get('a'), { delayed: 0, ready: 0, reserved: 1, buried })
+      t.strictSame((await storage.counts()).get('a'), { delayed: 0, ready: 0, reserved: 1, buried: 0 })
     })
   }
 
-  check('each kick of a buried job that was debounced warns that it may be outdated', async (t, storage) => {
-    await using queue = await new JobQueue({ storage: opened(storage) }).start()
-    const warnings = t.capture(process, 'emitWarning')
-    const [old, plain] = [await debounced(storage, '1'), await queue.put('a', 'plain')]
-    const buryBoth = async (): Promise<void> => {
-      for (const job of await takeSoon(storage, 'a', 2)) await end(storage, job, { to: 'buried' })
+  check('a debounced job keeps the place of the job that it replaces', async (t, storage) => {
+    await storage.put([newJob('a', bodyOf('before'))])
+    for (const revision of ['1', '2', '3']) {
+      await debounced(storage, revision)
+      await storage.put([newJob('a', bodyOf(`after ${revision}`))])
     }
-    await buryBoth()
+    const order: string[] = []
+    while (order.length < 5) order.push(...bodiesOf(await takeSoon(storage, 'a')))
+    t.strictSame(order, ['before', '3', 'after 1', 'after 2', 'after 3'])
+  })
+
+  check('a debounced put replaces a buried job, so no kick runs that afterwards', async (t, storage) => {
+    const old = await debounced(storage, '1', kept)
+    await end(storage, (await take(storage, 'a'))[0], { to: 'buried' })
     await debounced(storage, '2')
-    await end(storage, (await takeSoon(storage, 'a'))[0], deleted)
-    const warning = [{ args: [/^a debounced job of tube "a" was kicked/, 'RingMQWarning'] }]
-    t.equal(await queue.kickBuried('a', 9), 2)
-    t.match(warnings(), warning)
-    await buryBoth()
-    await queue.kick(plain)
-    t.strictSame(warnings(), [])
-    await queue.kick(old)
-    t.match(warnings(), warning)
+    await reaches(storage, old, 'cancelled')
+    t.equal(await storage.finish({ id: old, topic: 'a' }, undefined, kicked), false)
+    t.strictSame(bodiesOf(await take(storage, 'a', 2)), ['2'])
   })
 
   check('a failed flow is listed, and is cancelled when it has been kept long enough', async (t, storage, subject) => {
     const root = await storage.putFlow(family.map(job => ({ ...job, keepFailedMs: 3 * hourMs })), 'fail')
     const [first, second] = await take(storage, 'a', 2)
-    t.strictSame(await storage.failed('a', 5), [])
+    t.strictSame(await search(storage, '', 'failed'), [])
     await end(storage, first, resultOf('1'))
     await end(storage, second, { to: 'buried' })
     await subject.advance(2 * hourMs)
@@ -166,7 +164,7 @@ export function control (check: Check): void {
     await end(storage, (await take(storage, 'a'))[0], { to: 'buried' })
     await subject.advance(2 * hourMs)
     await storage.sweep(['a'])
-    t.strictSame(bodiesOf(await storage.failed('a', 5)), ['root'], 'the second burial has started a new period')
+    t.strictSame(await search(storage, '', 'failed'), ['root'], 'the second burial has started a new period')
     await subject.advance(2 * hourMs)
     await take(storage, 'a')
     await reaches(storage, root, 'cancelled')

@@ -18,7 +18,7 @@ export function results (check: Check): void {
       }
     }
     t.equal(await storage.extend(job!, job!.token), false)
-    t.equal(await storage.find(id), undefined)
+    t.hasStrict(await storage.find(id), { id, topic: 'a', state: 'done', idempotencyKey: 'x', result })
     t.strictSame(await storage.counts(), new Map())
     t.strictSame(await storage.put([kept]), [id])
     t.strictSame(await take(storage, 'a'), [])
@@ -57,7 +57,7 @@ export function results (check: Check): void {
     const [id] = await storage.put([kept]) as [number]
     await end(storage, (await take(storage, 'a'))[0], { to: 'buried', error: 'broken' })
     for (const isDone of [true, false]) t.equal(await storage.finish({ id, topic: 'a' }, undefined, deleted), isDone)
-    t.strictSame([await storage.find(id), await storage.counts()], [undefined, new Map()])
+    t.strictSame([(await storage.find(id))?.state, await storage.counts()], ['cancelled', new Map()])
     const [next] = await storage.put([kept])
     t.not(next, id)
     t.strictSame(await storage.status(id), { state: 'cancelled' })

@@ -56,7 +56,7 @@ export type Access = 'reads' | 'changes' | 'stores'
 type Step<T> = (model: Model, seen: T | undefined, call: Call) => unknown
 
 /** The errors that the model predicts. */
-const verdicts = ['NOT_FOUND', 'NOT_RESERVED', 'INVALID_ARGUMENT']
+const verdicts = ['NOT_FOUND', 'NOT_RESERVED', 'INVALID_ARGUMENT', 'IDEMPOTENCY_KEY_USED']
 
 export class Client {
   readonly name: string

@@ -4,13 +4,20 @@ import { type Call, shown } from './history.ts'
 import type { Limits, Plan } from './model.ts'
 import { described, idempotencyKeys } from './plans.ts'
 
-export async function put (client: Client, plan = client.program.plans.job(client.dice)): Promise<void> {
+const keyUsed = 'IDEMPOTENCY_KEY_USED'
+
+/** @param isInHandler  whether the plan may have the key of the running job, which only `add` accepts */
+export async function put (
+  client: Client,
+  plan = client.program.plans.job(client.dice),
+  isInHandler = false
+): Promise<void> {
   const { queue, dice, program: { plans } } = client
   const flow = plans.toPut(plan)
   const { topic, body, ...options } = flow
   const isFlow = plan.children.length > 0
   const text = `${isFlow ? 'Flow' : ''} ${described(plan)}`
-  if (dice.chance(0.7)) {
+  if (dice.chance(0.7) || isInHandler) {
     await client.call('stores', `add${text}`, async () => {
       const { id, isNew } = await (isFlow ? queue.addFlow(flow) : queue.add(topic, body, options))
       return { id: client.learn(id), isNew }
@@ -20,7 +27,7 @@ export async function put (client: Client, plan = client.program.plans.job(clien
       'stores',
       `put${text}`,
       async () => client.learn(await (isFlow ? queue.putFlow(flow) : queue.put(topic, body, options))),
-      (model, seen, call) => model.add(plan, seen, overlaps(client, call)).id
+      (model, seen, call) => model.refuses(plan) ? keyUsed : model.add(plan, seen, overlaps(client, call)).id
     )
   }
 }
@@ -33,15 +40,19 @@ const overlaps = ({ program: { history } }: Client, call: Call) => ({ name }: Pl
 
 export const putFlow = (client: Client): Promise<void> => put(client, client.program.plans.flow(client.dice))
 
-/** Only the jobs of one topic are stored atomically. */
+/** A Redis Cluster refuses a batch for several topics. */
 export async function putBatch (client: Client, topic = client.anyTopic()): Promise<void> {
   const { queue, dice, program: { plans } } = client
   const batch = Array.from({ length: 2 + dice.below(2) }, () => ({ ...plans.job(dice), topic }))
+  const keys = batch.flatMap(plan => plan.idempotencyKey ?? [])
   await client.call(
     'stores',
     `putBatch ${batch.map(described).join(', ')}`,
     async () => (await queue.putBatch(batch.map(plan => plans.toPut(plan)))).map(id => client.learn(id)),
-    (model, seen, call) => batch.map((plan, index) => model.add(plan, seen?.[index], overlaps(client, call)).id)
+    (model, seen, call) =>
+      new Set(keys).size < keys.length || batch.some(plan => model.refuses(plan))
+        ? keyUsed
+        : batch.map((plan, index) => model.add(plan, seen?.[index], overlaps(client, call)).id)
   )
 }
 
@@ -78,6 +89,8 @@ export async function deleteById (client: Client, id = client.anyId(), handlerTo
     const isOwn = job?.token === token ||
       (reserved.some(held => held.token === job?.token) && model.choose([true, false])!)
     if (isOwn) return model.finish(job, { to: 'done' })
+    // The call may have found the job before it finished, or may be a late completion.
+    if (job !== undefined && model.stateOf(job) === 'gone' && model.choose([true, false])!) return model.forget(job)
     // A worker may complete its job late, unless the job is with another worker.
     const mayBeLate = job?.plan.isBrief === true &&
       (token !== 'none' || reserved.some(({ job, endedAt = Infinity }) => job.id === id && endedAt > call.start))
@@ -107,6 +120,8 @@ export async function pause (
   isPaused = client.dice.chance(0.4)
 ): Promise<void> {
   const verb = isPaused ? 'pause' : 'resume'
+  // A task makes its topic known, even before the first job.
+  await new client.program.library.Task(client.queue, { topic: client.real(topic) }).close()
   await client.call(
     'stores',
     `${verb} ${topic}`,

@@ -69,6 +69,7 @@ export interface Job {
   isResultDropped: boolean | undefined
   /** Whether the job's cancellation also ends the reservations that it reaches. */
   interrupts: boolean
+  isForgotten?: boolean
 }
 
 export interface Schedule {
@@ -142,7 +143,7 @@ export class Model {
       `${job.label} #${job.id} ${job.state} delay=${job.delay} attempts=${job.attempts} crashes=${job.crashes}` +
       (job.token === undefined ? '' : ` until=${job.deadlineMs} charged=${job.isCharged}`) +
       ` ${job.token ?? ''} ${job.debounceId ?? ''} ${job.error ?? ''} ${job.result ?? ''}` +
-      ` ${job.isResultDropped ?? ''}${job.interrupts ? ' interrupts' : ''}`
+      ` ${job.isResultDropped ?? ''}${job.interrupts ? ' interrupts' : ''}${job.isForgotten ? ' forgotten' : ''}`
     )
     const schedules = this.schedules.map(({ name, plan, tick, isPaused, lastRun }) =>
       `schedule ${name} ${plan.name} tick=${tick} paused=${isPaused} last=${this.jobs[lastRun]?.label}`
@@ -197,7 +198,7 @@ export class Model {
       isResultDropped: undefined,
       interrupts: false
     }
-    const replaced = this.#rival(job, 'waiting')
+    const replaced = this.#rival(job, 'waiting') ?? this.#rival(job, 'buried')
     if (replaced !== undefined) replaced.state = 'cancelled'
     this.jobs.push(job)
     for (const child of plan.children) this.insert(child, job.index)
@@ -255,7 +256,7 @@ export class Model {
       job.result = outcome.result
     } else if (outcome.to === 'buried') {
       job.error = outcome.error
-      job.debounceId = undefined
+      if (this.#rival(job, 'waiting') !== undefined) job.state = 'cancelled'
       if (job.plan.policy === 'run' && isOpen(this.jobs[job.parent])) job.state = 'failed'
     } else {
       job.delay = outcome.delay
@@ -272,6 +273,19 @@ export class Model {
     Object.assign(job, { state: 'cancelled', token: undefined, interrupts })
     this.#spread()
     return true
+  }
+
+  /** Removes a finished job, unless its flow needs it. */
+  forget (job: Job): 'ok' | 'NOT_FOUND' {
+    if (isOpen(this.jobs[job.parent]) || this.#children(job).some(isOpen)) return 'NOT_FOUND'
+    job.isForgotten = true
+    return 'ok'
+  }
+
+  /** Whether a put is refused for its key. All bodies differ, but a finished job may have lost its own. */
+  refuses ({ topic, idempotencyKey }: Plan): boolean {
+    const holder = this.holderOf(topic, idempotencyKey)
+    return holder !== undefined && (isOpen(holder) || this.choose([true, false])!)
   }
 
   makeReady (id: number): 'ok' | 'NOT_FOUND' {
@@ -456,7 +470,9 @@ export class Model {
   /** Keys with equally many reservations may go in any order, because a new key has no defined turn. */
   #goesBefore (a: Job, b: Job): boolean {
     if (a.plan.priority !== b.plan.priority) return a.plan.priority < b.plan.priority
-    return a.plan.key === b.plan.key ? a.id !== 0 && a.id < b.id : this.#reservedOfKey(a) < this.#reservedOfKey(b)
+    if (a.plan.key !== b.plan.key) return this.#reservedOfKey(a) < this.#reservedOfKey(b)
+    // A debounced job may have the place of an older one.
+    return a.id !== 0 && a.id < b.id && b.debounceId === undefined
   }
 
   #reserved (topic: string): Job[] {
@@ -474,6 +490,7 @@ export class Model {
   }
 
   #exists (job: Job): boolean {
+    if (job.isForgotten === true) return false
     return isOpen(job) || job.plan.isKept || isOpen(this.jobs[job.parent]) || this.#children(job).some(isOpen)
   }
 

@@ -1,5 +1,5 @@
 /** The calls that only read. */
-import type { JobState, JobStatus, JobInfo, JobContext } from '../../../src/jobs/index.ts'
+import type { JobState, JobStatus, JobInfo, JobContext, RingMQError } from '../../../src/jobs/index.ts'
 import type { Client } from './client.ts'
 import { countedStates, type Job, type Model, type Named, type Status } from './model.ts'
 import { nameIn, idempotencyKeys } from './plans.ts'
@@ -26,7 +26,8 @@ function listOf (client: Client, jobs: readonly JobInfo[]): Named[] {
 
 export const stats = (client: Client, topic = client.anyTopic()): Promise<Record<string, unknown> | undefined> =>
   client.call('reads', `stats ${topic}`, async () => {
-    const counts = await client.queue.stats(client.real(topic))
+    const all = await client.queue.stats(client.real(topic))
+    const counts = { ...all, failed: (all.failed ?? 0) - all.buried }
     return Object.fromEntries(
       countedStates.map(state => [state, counts[state] ?? 0]).filter(([, count]) => count !== 0)
     )
@@ -43,9 +44,18 @@ export const status = (client: Client, id = client.anyId()): Promise<unknown> =>
 /** The client goes on meanwhile. The wait has no timeout, so it must end by the time that all jobs have ended. */
 export async function waitFor (client: Client, id = client.anyId()): Promise<void> {
   const { waits, ending: { signal } } = client.program
-  const wait = async (): Promise<Status> => statusOf(await client.queue.waitFor(id, { signal }))
+  const wait = async (): Promise<Status> =>
+    statusOf(
+      await client.queue.waitFor(id, { signal }).catch((error: RingMQError) => {
+        if (error.code !== 'RESULT_DROPPED') throw error
+        return { state: 'done', isResultDropped: true }
+      })
+    )
   waits.push(client.call('reads', `waitFor #${id}`, wait, (model, seen) => {
-    const expected = model.status(model.find(id), seen)
+    const job = model.find(id)
+    if (job === undefined) return 'NOT_FOUND'
+    if (!job.plan.isKept && job.parent === -1 && model.stateOf(job) !== 'gone') return 'INVALID_ARGUMENT'
+    const expected = model.status(job, seen)
     return expected.state === 'pending' ? 'a pending job' : expected
   }))
 }
@@ -86,7 +96,11 @@ export const peekBatch = (
   client.call(
     'reads',
     `peekBatch ${topic} ${state}`,
-    async () => listOf(client, await client.queue.peekBatch(client.real(topic), state, 100)),
+    async () => {
+      const jobs = await client.queue.peekBatch(client.real(topic), state, 100)
+      // The buried jobs among the failed ones come from an earlier read.
+      return listOf(client, jobs.filter(job => state !== 'failed' || job.state !== 'buried'))
+    },
     (model, seen) => model.list(model.listed(topic, state), seen)
   )
 

@@ -78,10 +78,11 @@ export class Plans {
     return this.#maybeUnique(dice, this.tree(dice, dice.pick([1, 1, 2]), dice.pick(['fail', 'run'])))
   }
 
-  tree (dice: Dice, depth: number, policy?: Plan['policy']): Plan {
+  tree (dice: Dice, depth: number, policy?: Plan['policy'], parentKey?: string): Plan {
     const length = depth === 0 ? 0 : 1 + dice.below(2)
     const name = this.name('j')
     if (dice.chance(this.#odds.brief) && this.briefNames.size < briefJobsMax) this.briefNames.add(name)
+    const key = dice.chance(this.#odds.key) ? dice.pick(['k1', 'k2']) : parentKey
     return {
       name,
       topic: this.anyTopic(dice),
@@ -89,9 +90,9 @@ export class Plans {
       delay: this.anyDelay(dice),
       isKept: dice.chance(this.#odds.keep),
       isBrief: this.briefNames.has(name),
-      ...dice.chance(this.#odds.key) && { key: dice.pick(['k1', 'k2']) },
+      ...key !== undefined && { key },
       ...policy !== undefined && { policy },
-      children: Array.from({ length }, (_, index) => this.tree(dice, index === 0 ? depth - 1 : 0, policy))
+      children: Array.from({ length }, (_, index) => this.tree(dice, index === 0 ? depth - 1 : 0, policy, key))
     }
   }
 
@@ -103,7 +104,7 @@ export class Plans {
       body: JSON.stringify(name) + this.#padding,
       ttr: isBrief === true ? `${briefTtrMs}ms` : '1h',
       ...delay !== 'none' && { delay: delays[delay] },
-      ...isKept && { keep: '1h' },
+      ...(isKept || options.idempotencyKey !== undefined) && { keep: isKept ? '1h' : 0 },
       ...isRoot && policy !== undefined && { onChildFailure: policy },
       ...children.length > 0 && { children: children.map(child => this.toPut(child, false)) }
     }

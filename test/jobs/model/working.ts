@@ -137,7 +137,7 @@ async function actAsHandler (client: Client, run: JobContext, token: string): Pr
   const { job: { id, ttrMs }, cutoff: signal } = run
   await children(client, client.learn(id), run)
   await client.yield(dice.pick([0, 2, 8]))
-  if (dice.chance(0.1)) await put(client)
+  if (dice.chance(0.1)) await put(client, undefined, true)
   if (dice.chance(0.1)) return await deleteById(client, id, token)
   const isCancelled = dice.chance(0.1) && await cancel(client, id) === true
   if ((!isCancelled && !signal.aborted) || ttrMs === briefTtrMs) return

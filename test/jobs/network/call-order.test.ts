@@ -48,10 +48,10 @@ t.test('a full backlog of puts leaves room for renewals and completions', async 
 
 t.test('calls that take several steps keep their order too', async t => {
   await using queue = await new JobQueue().start()
-  const key = { idempotencyKey: 'key' }
+  const key = { idempotencyKey: 'key', keep: 0 }
   const results = await Promise.all([
     queue.put('a', '', key),
-    queue.cancel({ topic: 'a', ...key }),
+    queue.cancel({ topic: 'a', idempotencyKey: 'key' }),
     queue.put('a', '', key),
     queue.put('a', ''),
     queue.findId('a', 'key')

@@ -28,7 +28,7 @@ const skip = withoutRedis ?? false
 const putEach = (queue: JobQueue): Promise<number[]> =>
   Promise.all([
     queue.put('a', 'plain'),
-    queue.put('a', 'keyed', { idempotencyKey: 'key' }),
+    queue.put('a', 'keyed', { idempotencyKey: 'key', keep: 0 }),
     queue.put('a', 'old', { debounceId: 'page' }),
     queue.put('a', 'new', { debounceId: 'page' }),
     queue.putFlow({ topic: 'b', body: '', children: [{ topic: 'a', body: 'child' }] })
@@ -162,6 +162,8 @@ t.test('MySQL: a transaction that the network drops is repeated', { skip: withou
   const job = (await direct.reserve('a'))!
   await dropCommitOf(() => queue.complete(job, 'result'))
   t.match(await direct.status(id), { state: 'done' })
-  await dropCommitOf(() => queue.putBatch(['x', 'y'].map(body => ({ topic: 'a', body, idempotencyKey: body }))))
+  await dropCommitOf(() =>
+    queue.putBatch(['x', 'y'].map(body => ({ topic: 'a', body, idempotencyKey: body, keep: 0 })))
+  )
   t.same(await bodiesOf(direct), ['x', 'y'])
 })

@@ -104,12 +104,15 @@ t.test('Redis Cluster', { skip: withoutRedis ?? false }, async t => {
   await using queue = await new JobQueue({ storage }).start()
   await checkOutcomeOrder(t, queue)
 
-  await queue.putBatch([{ topic: 'up', body: '1', idempotencyKey: 'own' }, { topic: 'up', body: '2' }])
+  await queue.putBatch([{ topic: 'up', body: '1', idempotencyKey: 'own', keep: 0 }, { topic: 'up', body: '2' }])
   const job = (await queue.reserve('up'))!
   lost!.server.freeze()
   const earlier = [queue.put('down', ''), queue.complete(job)]
-  await t.resolves(queue.put('up', '3', { idempotencyKey: 'other' }), 'a put with another key passes a waiting outcome')
-  const adding = queue.add('up', '4', { idempotencyKey: 'own', delay: '1h' })
+  await t.resolves(
+    queue.put('up', '3', { idempotencyKey: 'other', keep: 0 }),
+    'a put with another key passes a waiting outcome'
+  )
+  const adding = queue.add('up', '4', { idempotencyKey: 'own', keep: 0, delay: '1h' })
   lost!.server.goOn()
   await Promise.all(earlier)
   t.ok((await adding).isNew, "a put with the job's key follows its outcome")
@@ -136,7 +139,7 @@ t.test('MySQL', { skip: withoutMySQL ?? false }, async t => {
 
   const storage = storageAt(port)
   await using queue = await new JobQueue({ storage }).start()
-  const key = { idempotencyKey: 'key' }
+  const key = { idempotencyKey: 'key', keep: 0 }
   const id = await queue.put('e', '', key)
   const job = (await queue.reserve('e'))!
   const filling = queue.putBatch(Array(2000).fill({ topic: 'f', body: '' }))

@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /** What a task does with faulty callbacks, invalid options, unusual endings and values that JSON changes. */
 import t, { type Test } from 'tap'
 import { JobQueue, MemoryStorage, Task, type JobContext, type TaskOptions } from '../../../src/jobs/index.ts'
@@ -17,14 +16,9 @@ async function open (t: Test, options: Partial<TaskOptions<unknown>>) {
   const queue = await new JobQueue({ storage }).start()
   t.teardown(async () => await queue.close({ timeout: 0 }))
   const [errors, events]: [unknown[], unknown[]] = [[], []]
-  const task = new Task(queue, { topic: 'a', onError: error => errors.push(error), ...options })
+  const task = new Task(queue, { topic: 'a', handler: never, onError: error => errors.push(error), ...options })
   task.on('completed', ({ value }) => events.push(value)).on('failed', ({ job, ...event }) => events.push(event))
   return { clock, storage, queue, task, errors, events }
-}
-
-function warningsOf (t: Test): () => string[] {
-  const calls = t.capture(process, 'emitWarning')
-  return () => calls().map(({ args }) => String(args[0]))
 }
 
 t.test('a listener that throws, rejects or hangs affects no job and no other listener', async t => {
@@ -137,7 +131,7 @@ t.test('invalid arguments are named', async t => {
   const calls: Array<[() => unknown, RegExp]> = [
     [create({ defaultJobOptions: { idempotencyKey: 'k' } }), /^defaultJobOptions: .*idempotencyKey/],
     [create({ defaultJobOptions: { attempts: 3 } }), /takes retries/],
-    [create({ defaultJobOptions: { keep: '8d' } }), /^defaultJobOptions: keep/],
+    [create({ defaultJobOptions: { keep: '31d' } }), /^defaultJobOptions: keep/],
     [create({ defaultJobOptions: { delay: new Date() } }), /^defaultJobOptions: delay/],
     [create({ backOff: { type: 'fixed' } }), /^backOff: .*function/],
     [create({ resultSerializer: JSON }), /^resultSerializer/],
@@ -154,7 +148,21 @@ t.test('invalid arguments are named', async t => {
     [() => task.putBatch([{ name: 'a', data: 2 } as never]), /^jobs\[0]: { name, data } has no value/],
     [() => task.putBatch([{ value: 1 }, { value: 2, delay: -1 }]), /^jobs\[1]: delay/],
     [() => task.putBatch([{ value: 1 }, { value: 2n as never }]), /^jobs\[1]: .*BigInt/],
-    [() => Reflect.apply(task.putBatch, task, [[{ value: 1 }], { delay: '1h' }]), /takes no further argument/],
+    [() => Reflect.apply(task.putBatch, task, [[{ value: 1 }], { delay: '1h' }]), /put delay inside each job/],
+    [() => task.putBatch(Array(3).fill({ value: 'x'.repeat(9 * 2 ** 20) })), /exceed 24 MiB/],
+    [() => queue.put('a', '', { idempotencyKey: 'k' }), /needs keep.*keep: '1d'.*keep: 0/],
+    [() => queue.putFlow({ topic: 'a', body: '', idempotencyKey: 'k' }), /needs keep/],
+    [() => task.add('welcome', { to: 'anna' } as never), /^there is no option to; the call .*{ name: "welcome", … }/],
+    [() => Reflect.apply(task.add, task, ['welcome', { to: 'anna' }, { delay: '1h' }]), /a job has no name/],
+    [() => task.put(1, { removeOnFail: true } as never), /keepFailed: 0/],
+    [() => task.put(1, { retries: -1 }), /^retries/],
+    [() => task.put(1, { backOff: fail as never }), /^backOff: [^]*only a Task/],
+    [create({ maxStalledCount: 1 }), /crashRetries/],
+    [create({ retries: 0 }), /^retries does nothing .*defaultJobOptions/],
+    [create({ concurrency: 2 }), /^concurrency does nothing/],
+    [() => create({})().on('completed', fail), /^on\("completed"\) does nothing/],
+    [() => new JobQueue({ storage: undefined as never }), /^storage: undefined/],
+    [() => task.list({ state: 'pending' as never }), /^state/],
     [() => task.setSchedule('s', 1, { every: '1h' }, { overlap: 'wait' } as never), /overlap; .* timing/],
     [() => queue.empty('a', { state: 'reserved' as never }), /^state/],
     [() => queue.empty(undefined as never), /^topic/]
@@ -169,43 +177,51 @@ t.test('a faulty resultSerializer is named, and its job stays done', async t => 
     deserialize: fail
   }
   const { task, errors } = await open(t, { handler: way => way, resultSerializer, defaultJobOptions: { keep } })
-  warningsOf(t)
   task.start()
   for (const way of [0, 1]) {
-    t.strictSame(await task.waitFor(await task.put(way)), { state: 'done', isResultDropped: true })
+    const id = await task.put(way)
+    await t.rejects(task.waitFor(id), { code: 'RESULT_DROPPED' })
+    t.strictSame(await task.status(id), { state: 'done', isResultDropped: true })
     t.match(errors[way], { code: 'RESULT_DROPPED', message: 'resultSerializer' })
   }
   await t.rejects(task.waitFor(await task.put(2)), { code: 'DESERIALIZER_FAILED', message: /resultSerializer/ })
   t.strictSame(await task.waitFor(await task.put(undefined)), { state: 'done' })
 })
 
-t.test('a value that JSON changes is stored as before, with one warning', async t => {
+t.test('a batch cannot give one key two values, and only SQLite puts within a transaction', async t => {
   const { queue, task } = await open(t, {})
-  const warnings = warningsOf(t)
+  const batch = [1, 2].map(value => ({ value, idempotencyKey: 'k', keep: 0 }))
+  await t.rejects(task.putBatch(batch), { code: 'IDEMPOTENCY_KEY_USED' })
+  t.throws(() => task.put(1, { transaction: {} }), { code: 'NOT_SUPPORTED', message: /outbox/ })
+  t.equal((await queue.allStats()).size, 0)
+})
+
+t.test('a value that JSON would empty is refused, wherever it lies', async t => {
+  const { task } = await open(t, {})
   class Fields {
     name = 'anna'
+    greet = (): string => this.name
   }
-  await task.put({ absent: undefined, list: [null, true, 1.5, new Fields()], bare: Object.create(null) })
-  t.strictSame(warnings(), [])
-  const changed = {
-    'value.due (Date)': { long: Array(5000).fill(1), due: new Date() },
-    'value[0].tags (Set)': [{ tags: new Set() }],
-    'value (Buffer)': Buffer.alloc(1),
+  await task.put({ absent: undefined, list: [null, 1.5, new Fields(), new Date()], bare: Object.create(null) })
+  const lost = {
+    'value[5000].tags (Set)': [...Array(5000).fill(1), { tags: new Set([1]) }],
+    'value (Map)': new Map([[1, 2]]),
+    'value.user (Promise); await it': { user: Promise.resolve() },
+    'value.file (ArrayBuffer)': { file: new ArrayBuffer(1) },
+    'value.query (URLSearchParams)': { query: new URLSearchParams('a=1') },
+    'value.cause (Error)': { cause: Object.assign(new Error('no'), { code: 1 }) },
+    'value.due (Invalid Date)': { due: new Date(NaN) },
     'value.sum (NaN)': { sum: NaN },
-    'value[1] (undefined)': [1, undefined],
-    'value.fail (function)': { fail }
+    'value (function)': fail
   }
-  for (const [index, [text, value]] of Object.entries(changed).entries()) {
-    const [id] = await new Task(queue, { topic: `changed-${index}` }).putBatch([{ value }, { value }])
-    t.equal(String((await queue.peek(id!))!.body), JSON.stringify(value))
-    t.strictSame(warnings().map(warning => warning.includes(text)), [true], text)
+  for (const [message, value] of Object.entries(lost)) {
+    const error = await task.put(value).catch(error => error)
+    t.strictSame([error.code, error.message.includes(message)], ['INVALID_ARGUMENT', true], message)
   }
 })
 
-t.test("results and progress stay JSON beside a task's serializer, and a change causes a warning", async t => {
-  const warnings = warningsOf(t)
-  const { task } = await open(t, {
-    topic: 'maps',
+t.test("results and progress stay JSON beside a task's serializer, and are not emptied", async t => {
+  const { task, errors } = await open(t, {
     serializer: { serialize: String, deserialize: String },
     handler: (_, { progress }) => {
       progress(NaN)
@@ -213,16 +229,42 @@ t.test("results and progress stay JSON beside a task's serializer, and a change 
     }
   })
   task.start()
-  t.strictSame(await task.waitFor(await task.put(new Date(), { keep })), { state: 'done', result: {} })
-  t.match(warnings(), ['progress (NaN)', /result \(Map\).*resultSerializer/])
+  await t.rejects(task.waitFor(await task.put(new Date(), { keep })), { code: 'RESULT_DROPPED' })
+  t.match(errors, [{ message: /progress \(NaN\)/ }, { message: /result \(Map\).*resultSerializer/ }])
 })
 
-t.test('children() warns of a dropped result before the handler can act', async t => {
-  const warnings = warningsOf(t)
-  const { task } = await open(t, {
-    handler: async (value, { children }) => value === 'child' ? 'x'.repeat(70_000) : await children().then(warnings)
-  })
+t.test('an integer that a number would round fails its job or the reading of its result', async t => {
+  const { queue, task } = await open(t, { handler: value => value })
+  const large = '{"user":1712238412889623551}'
+  const id = await queue.put('a', '', { keep })
+  await queue.complete((await queue.reserve('a'))!, large)
+  await t.rejects(task.waitFor(id), { code: 'DESERIALIZER_FAILED', message: /1712238412889623551.*resultSerializer/ })
   task.start()
-  const { result } = await task.waitFor(await task.putFlow('parent', { keep, children: [task.child('child')] }))
-  t.match(result, [/lacks the result of child 1.*results\(\)/])
+  t.match(await task.waitFor(await queue.put('a', large, { keep })), { state: 'buried', error: /`serializer`/ })
+  const exact = { text: '1712238412889623551', safe: Number.MAX_SAFE_INTEGER, round: 1e20, fraction: 0.1 + 0.2 }
+  t.strictSame((await task.waitFor(await task.put(exact, { keep }))).result, exact)
+})
+
+t.test('a value has the type that JSON gives it, unless the task has a serializer', async t => {
+  const { queue } = await open(t, {})
+  interface Order {
+    readonly due: Date
+  }
+  const serializer = {
+    serialize: ({ due }: Order) => due.toISOString(),
+    deserialize: (body: Buffer): Order => ({ due: new Date(String(body)) })
+  }
+  const generic = <T>(handler: (value: T) => void): Task<T> => new Task<T>(queue, { topic: 'generic', handler })
+  generic((_: number) => {})
+  // @ts-expect-error the handler would get a string
+  await new Task(queue, { topic: 'wrong', handler: ({ due }: Order) => due.getTime() }).close()
+  await new Task<Order>(queue, { topic: 'named', serializer, handler: ({ due }) => due.getTime() }).close()
+  const asText = new Task<Order, string>(queue, { topic: 'text', handler: ({ due }) => due.slice(0, 4) })
+  const asDate = new Task(queue, { topic: 'date', serializer, handler: ({ due }) => due.getTime() })
+  const order = { due: new Date(0) }
+  t.equal((await asText.get(await asText.put(order)))?.value?.due.slice(0, 4), '1970')
+  t.equal((await asDate.get(await asDate.put(order)))?.value?.due.getTime(), 0)
+  const inferred = new Task(queue, { topic: 'count', handler: ({ count }: { count: number }) => count })
+  // @ts-expect-error the handler takes a number
+  await inferred.put({ count: '1' })
 })

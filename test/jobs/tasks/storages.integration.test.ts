@@ -7,6 +7,7 @@ import { coreOf } from '../../../src/jobs/job-queue.ts'
 import { handlerNames, Handlers, policy } from '../../client/attempts/handlers.ts'
 import { until } from '../../support/until.ts'
 import { storageKinds } from '../matrix-places.ts'
+import { recordChecks } from './record-checks.ts'
 
 const onError = (): void => {}
 const hourMs = 3_600_000
@@ -76,7 +77,7 @@ const checks: Record<string, (t: Test, queue: JobQueue) => Promise<void>> = {
     await task.putBatch(handlerNames.map(value => ({ value, ttr: value.startsWith('hangs') ? '3s' : '1h' })))
     task.start()
     await handlers.judge(t, async () => {
-      const { buried, ...unfinished } = await queue.stats('policy')
+      const { buried, failed: _, ...unfinished } = await queue.stats('policy')
       if (Object.values(unfinished).some(count => count > 0)) return undefined
       return (await queue.peekBatch('policy', 'buried', 100)).map(({ body }) => JSON.parse(String(body)) as string)
     })
@@ -106,7 +107,7 @@ const checks: Record<string, (t: Test, queue: JobQueue) => Promise<void>> = {
     const serializer = { serialize: (letter: string) => scratch.fill(letter), deserialize: String }
     const task = new Task(queue, { topic: 'batch', serializer })
     const delay = new Date(Date.now() + 3 * hourMs)
-    const jobs = ['a', 'b', 'a'].map(value => ({ value, idempotencyKey: value, delay }))
+    const jobs = ['a', 'b', 'a'].map(value => ({ value, idempotencyKey: value, keep: 0, delay }))
     const putting = task.putBatch(jobs)
     for (const job of jobs.splice(0)) job.value = job.idempotencyKey = 'x'
     scratch.fill('x')
@@ -156,12 +157,12 @@ const checks: Record<string, (t: Test, queue: JobQueue) => Promise<void>> = {
     const emptying = queue.empty('full', options)
     Object.assign(options, { state: 'ready' })
     t.equal(await emptying, 1)
-    t.strictSame(await queue.stats('full'), { delayed: 0, ready: 1103, reserved: 1, buried: 1, blocked: 2 })
+    t.strictSame(await queue.stats('full'), { delayed: 0, ready: 1103, reserved: 1, buried: 1, blocked: 2, failed: 1 })
     t.strictSame([await queue.empty('full'), await queue.stats('full')], [1106, { ...noJobs, reserved: 1 }])
     t.strictSame([await waiting, await queue.status(done!.id)], [{ state: 'cancelled' }, { state: 'done' }])
     await queue.delete(running!)
     t.strictSame([await queue.empty('full'), await queue.empty('none'), (await queue.stats('other')).ready], [0, 0, 1])
-    t.equal((await queue.add('full', '', { idempotencyKey: 'k' })).isNew, true)
+    t.equal((await queue.add('full', '', { idempotencyKey: 'k', keep: 0 })).isNew, true)
   },
 
   async 'emptying leaves a job that has changed its state since it was listed' (t, queue) {
@@ -170,7 +171,10 @@ const checks: Record<string, (t: Test, queue: JobQueue) => Promise<void>> = {
     afterRead(queue, 'search', async () => await Promise.all([queue.kick(ids[0]!), queue.kick(ids[1]!)]))
     t.strictSame([await task.empty({ state: 'buried' }), await queue.stats('kicked')], [1, { ...noJobs, ready: 2 }])
     afterRead(queue, 'search', async () => await queue.bury((await queue.reserve('kicked'))!))
-    t.strictSame([await task.empty({ state: 'ready' }), await queue.stats('kicked')], [1, { ...noJobs, buried: 1 }])
+    t.strictSame(
+      [await task.empty({ state: 'ready' }), await queue.stats('kicked')],
+      [1, { ...noJobs, buried: 1, failed: 1 }]
+    )
 
     const flow = { topic: 'unblocked', body: '', children: [{ topic: 'child', body: '' }] }
     for (let left = 3; left > 0; left--) await queue.putFlow(flow)
@@ -230,6 +234,8 @@ const checks: Record<string, (t: Test, queue: JobQueue) => Promise<void>> = {
 for (const { name, skip = false, open } of await storageKinds(t)) {
   await t.test(name, { skip }, async t => {
     await using queue = await new JobQueue({ storage: (await open(t)).storage(60_000) }).start()
-    for (const [name, check] of Object.entries(checks)) await t.test(name, async t => await check(t, queue))
+    for (const [name, check] of Object.entries({ ...checks, ...recordChecks })) {
+      await t.test(name, async t => await check(t, queue))
+    }
   })
 }

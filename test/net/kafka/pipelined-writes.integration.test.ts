@@ -17,7 +17,7 @@ t.test('hundreds of pauses at once succeed on a slow disk, and lookups take turn
   try {
     await times(400, i => jobs.setSchedule(`report-${i}`, { topic: 'reports', body: '' }, { every: '1h' }))
     disk.slow(120)
-    await t.resolves(times(400, i => jobs.pause(`tube-${i}`)))
+    await t.resolves(times(400, i => jobs.pause(`tube-${i}`, { force: true })))
     await t.resolves(times(400, i => jobs.pauseSchedule(`report-${i}`)))
     await t.resolves(Promise.all([times(10, () => jobs.allStats()), times(10, () => jobs.getSchedule('report-0'))]))
   } finally {

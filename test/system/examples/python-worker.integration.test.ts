@@ -49,7 +49,7 @@ t.test('the Python worker', { skip }, async t => {
   })
 
   await t.test('takes no failed child for a result, and reports its stack trace', async t => {
-    const id = await total.putFlow(null, { onChildFailure: 'run', children: [count.child({})] })
+    const id = await total.putFlow(null, { keep: '1h', onChildFailure: 'run', children: [count.child({})] })
     t.match(await total.waitFor(id), { state: 'buried', error: /the result of child \d+ is missing/ })
     t.match(await queue.peek(id), { attempts: 3, stack: /^Traceback[^]* in total\n/ })
   })

@@ -84,7 +84,7 @@ t.test('the job library runs without a broker', async t => {
   const use = `
 async function main () {
   const queue = await new JobQueue().start()
-  await queue.put('orders', 'order 17', { idempotencyKey: '17' })
+  await queue.put('orders', 'order 17', { idempotencyKey: '17', keep: 0 })
   const job = await queue.reserve('orders')
   console.log(job.id, String(job.body))
   await queue.delete(job)

@@ -20,7 +20,7 @@ export const relatedCalls: Readonly<Record<string, RelatedCalls>> = {
     isInOrder: hasBodies('old', 'new')
   },
   'put and cancel': {
-    first: (queue, name) => queue.put(name, 'old', { idempotencyKey: name }),
+    first: (queue, name) => queue.put(name, 'old', { idempotencyKey: name, keep: 0 }),
     second: (queue, name) => queue.cancel({ topic: name, idempotencyKey: name }),
     isInOrder: hasBodies()
   },
@@ -30,7 +30,7 @@ export const relatedCalls: Readonly<Record<string, RelatedCalls>> = {
     isInOrder: hasBodies('new')
   },
   'pause and resume': {
-    first: (queue, name) => queue.pause(name),
+    first: (queue, name) => queue.pause(name, { force: true }),
     second: (queue, name) => queue.resume(name),
     isInOrder: async (queue, name) => !await queue.isPaused(name)
   },

@@ -89,7 +89,7 @@ async function sendOrders (
     orders.push(order)
     await Promise.all([
       client.producer().send({ topic: 'orders', key: `customer-${id % 97}`, value }),
-      queue.put('parcels', value, { idempotencyKey: String(id) }),
+      queue.put('parcels', value, { idempotencyKey: String(id), keep: 0 }),
       sleep(orderPauseMs)
     ])
   }

@@ -89,7 +89,7 @@ t.test('a cluster with one replica', { skip }, async t => {
   t.test('no script runs on a slot that migrates, even if all keys of a plain tube exist', async t => {
     const queue = await open(t, cluster.url)
     await cluster.migrate(keyOf('full'), second)
-    await queue.put('full', '', { delay: '1h', idempotencyKey: 'key' })
+    await queue.put('full', '', { delay: '1h', idempotencyKey: 'key', keep: 0 })
     const [id] = await queue.putBatch([1, 2, 3, 4].map(() => ({ topic: 'full', body: '', keep: '1h', ttr: '1h' })))
     const [done, buried] = await queue.reserveBatch('full', 3)
     await queue.bury(buried!)

@@ -63,7 +63,7 @@ function testStorage (storage) {
   })
 
   test('only the last debounced put waits in a paused topic', async () => {
-    await queue.pause('index')
+    await queue.pause('index', { force: true })
     for (const body of ['draft 1', 'draft 2']) await queue.put('index', body, { debounceId: 'page' })
     assert.equal(await queue.reserve('index', { timeout: 0 }), undefined)
     assert.deepEqual((await queue.search('index', 'DRAFT')).map(({ body }) => String(body)), ['draft 2'])

@@ -59,7 +59,7 @@ export class JobExecution {
     const [host, model] = [this.#host, this.#model]
     switch (step.do) {
       case 'put': {
-        const children = (step.children ?? []).map(plan => this.#add(plan))
+        const children = (step.children ?? []).map(plan => this.#add({ ...plan, key: plan.key ?? step.key }))
         const job = this.#add(step, children)
         if (children.length > 0) return await queue.putFlow({ ...toPut(job), children: children.map(toPut) })
         const [id] = await queue.putBatch([{ ...toPut(job), debounceId: String(job.number) }])
@@ -88,6 +88,8 @@ export class JobExecution {
       case 'pause':
       case 'resume':
         model.isPaused = step.do === 'pause'
+        // A task makes its tube known, even before the first job.
+        await new host.jobs.Task(queue, { topic }).close()
         return await queue[step.do](topic)
       case 'limit':
       case 'unlimit':
@@ -101,7 +103,7 @@ export class JobExecution {
   async #setLimits (hasKeyRate: boolean, queue: JobQueue): Promise<void> {
     const { keyRate, keyBurst, ...others } = this.#program.limits ?? {}
     const limits: JobLimits = hasKeyRate && keyRate !== undefined ? this.#program.limits! : others
-    await queue.pause(topic)
+    await queue.pause(topic, { force: true })
     await this.#host.sleep(lookMs)
     this.#model.setLimits(limits)
     await queue.setLimits(topic, { ...limits, keyPer: limits.keyRate && periodMs, per: limits.rate && periodMs })

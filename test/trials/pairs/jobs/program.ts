@@ -7,7 +7,7 @@ import { shown } from '../program.ts'
 export type Reaction = 'slow' | 'throw' | 'permanent' | 'postpone' | 'hold' | 'slow-hold' | 'long-hold'
 
 export interface JobPlan {
-  readonly key?: string
+  readonly key?: string | undefined
   readonly delay?: number
   readonly priority?: number
   readonly reactions?: readonly Reaction[]
