@@ -182,6 +182,11 @@ export const trials: Readonly<Record<string, Program>> = {
     command: 'test/trials/stops/run.ts',
     short: '--count 9'
   },
+  'killed-workers': {
+    about: 'kills one of five workers beside another tube, and lets one of 1,000 jobs end its process',
+    command: 'test/trials/killed-workers/run.ts',
+    short: '--rounds 1 --jobs 100 --cases 1'
+  },
   'late-network': {
     about: 'compares the SDK with earlier ones on slow and dead links, and runs 200 spells of such trouble',
     command: 'test/trials/late-network/run.ts',

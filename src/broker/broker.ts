@@ -326,7 +326,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
         return firstThread.at(metrics.adminOnly) > 0
       },
       isNew: membership.fresh,
-      clock: brokerClock(clock, local),
+      clock: brokerClock(clock, local, broker.clusterId),
       close: () => {
         closing ??= (async () => {
           const stopMs = systemClock.monotonicMs()

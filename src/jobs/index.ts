@@ -75,8 +75,8 @@ export type {
 export { Task } from './tasks/task.ts'
 export type { DefaultJobOptions } from './tasks/job-defaults.ts'
 export type { ResultSerializer } from './tasks/result-format.ts'
-export type { BackOffFunction } from './tasks/task-options.ts'
-export type { JobCompleted, JobFailed, TaskEvents } from './tasks/task-events.ts'
+export type { BackOffFunction, ReadyOptions } from './tasks/task-options.ts'
+export type { JobCompleted, JobFailed, JobStalled, TaskEvents } from './tasks/task-events.ts'
 export type {
   JobContext,
   PostponeOptions,

@@ -116,6 +116,8 @@ export interface Actor<M extends Message = Message> {
    * @returns whether the actor did something that may cause work for others, or is waiting for work that it started
    */
   followDate?(out: Outbox, now: number): boolean
+  /** Returns the next date at which a job may become ready, or Infinity. The manual clock stops there. */
+  nextJobMs?(): number
   /** Called when a move to another thread begins. Work that the actor would begin by itself must now wait. */
   leaving?(out: Outbox): void
   /**

@@ -27,7 +27,7 @@ export async function startBroker (t: Test): Promise<FeatureSubject> {
     connect,
     advance: async ms => {
       aheadMs += ms
-      await broker.clock.advance(ms)
+      await broker.clock.jump(ms)
       const topics = [...(await observer.counts()).keys()]
       await until(
         async () => !(await Promise.all(topics.map(isOverdue))).includes(true),

@@ -126,11 +126,11 @@ t.test('a touch that fails is repeated while the job is reserved', async t => {
   t.strictSame([errors, await queue.allStats()], [[], new Map()])
 })
 
-t.test('a stalled job waits for the claims that are in flight when it arrives', async t => {
+t.test('a job on its last chance waits for the claims that are in flight when it arrives', async t => {
   const clock = new VirtualClock()
   await using queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()
   await queue.put('a', '')
-  await crash(queue, clock, 'a', 1)
+  for (let crashes = 0; crashes < 3; crashes++) await crash(queue, clock, 'a', 1)
   const path = join(t.testdir(), 'jobs.db')
   await using slow = await new JobQueue({ storage: new SQLiteStorage({ path, flush: 'os' }) }).start()
   await slow.put('a', '')
@@ -479,12 +479,12 @@ t.test('crashes have a budget of their own', async t => {
   await queue.stop()
 })
 
-t.test('while a stalled job runs, its process holds no other job of any task or queue', async t => {
+t.test('while a job has its last chance, its process holds no other job of any task or queue', async t => {
   const clock = new VirtualClock()
   await using queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()
   await using other = await new JobQueue().start()
   await queue.putBatch(Array.from({ length: 3 }, () => ({ topic: 'a', body: '' })))
-  await crash(queue, clock, 'a', 3)
+  for (let crashes = 0; crashes < 3; crashes++) await crash(queue, clock, 'a', 3)
   for (const place of [queue, other]) await place.putBatch(Array.from({ length: 12 }, () => ({ topic: 'a', body: '' })))
   const reserved = async (): Promise<number> => (await queue.stats('a')).reserved + (await other.stats('a')).reserved
   const seen = { byStalled: [] as number[], byOthers: [] as number[], attempts: new Set<number>() }
@@ -494,7 +494,7 @@ t.test('while a stalled job runs, its process holds no other job of any task or 
       concurrency: 5,
       handler: async (_, { job }) => {
         for (let turn = 0; turn < 3; turn++) await nextTurn()
-        seen[job.crashes === 1 ? 'byStalled' : 'byOthers'].push(await reserved())
+        seen[job.crashes === 3 ? 'byStalled' : 'byOthers'].push(await reserved())
         seen.attempts.add(job.attempts - job.crashes!)
       }
     }).start()

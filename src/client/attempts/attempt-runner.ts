@@ -7,7 +7,7 @@ import { checkedDelay, requireUnit } from '../durations.ts'
 import { errorText } from '../errors/error-text.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { sleep, startProgramTimer, untilAborted } from '../timers.ts'
-import { warn, warnOnce } from '../warnings.ts'
+import { warn } from '../warnings.ts'
 import { type GiveUpListener, type RetryRules, waitMsAfter, type Waits } from './retry-rules.ts'
 
 export interface RunnerOptions<Subject> {
@@ -35,8 +35,8 @@ const causeBytesMax = 256
 /** How long a call of `onGiveUp` can delay a stop. It may itself be awaiting that stop. */
 const listenerMsMax = 10_000
 const warningIntervalMs = 60_000
-/** After this many postponements, one without a wait is probably a mistake, such as `Number(null)`. */
-const spinsMax = 20
+/** After this many postponements, a delay of 0 becomes a short one, so that `Number(null)` cannot cause a spin. */
+const spins = { countMax: 20, waitMs: 100 }
 
 export class AttemptRunner<Subject> {
   /** Resolves when a stop need no longer wait for the calls of `onGiveUp` so far. */
@@ -50,8 +50,11 @@ export class AttemptRunner<Subject> {
   }
 
   /** Returns how long to wait for the next attempt, or undefined to give up. A faulty `backOff` prevents no retry. */
-  async nextWaitMs (attempt: FailedAttempt<Subject>): Promise<number | undefined> {
-    const { worker, rules, onError } = this.#options
+  async nextWaitMs (
+    attempt: FailedAttempt<Subject>,
+    rules: RetryRules<Subject> = this.#options.rules
+  ): Promise<number | undefined> {
+    const { worker, onError } = this.#options
     const { subject, failures, error } = attempt
     const waitMs = waitMsAfter(rules, failures, error, cryptoRandom)
     if (waitMs === undefined || rules.waits.choose === undefined) return waitMs
@@ -62,20 +65,19 @@ export class AttemptRunner<Subject> {
   }
 
   /** Returns the wait that a call of `postpone` asks for. @throws RingMQError  INVALID_ARGUMENT */
-  postponementMs (delay: Duration | Date | undefined, postponements: number): number {
-    const { worker, rules: { waits } } = this.#options
-    if (delay === undefined) return this.tryAgainMs(postponements)
-    const delayMs = checkedDelay(delay, waits.daysMax)
+  postponementMs (
+    delay: Duration | Date | undefined,
+    postponements: number,
+    rules: RetryRules<Subject> = this.#options.rules
+  ): number {
+    if (delay === undefined) return this.tryAgainMs(postponements, rules)
+    const delayMs = checkedDelay(delay, rules.waits.daysMax)
     requireUnit('postpone', delay)
-    if (delayMs === 0 && postponements >= spinsMax) {
-      warnOnce(`a handler of ${worker} keeps calling postpone with 0 or a past date, so it runs again at once`)
-    }
-    return delayMs
+    return delayMs === 0 && postponements >= spins.countMax ? spins.waitMs : delayMs
   }
 
   /** Returns the wait after a `TryAgainError`, or a `postpone` without a delay. It grows like the back-off. */
-  tryAgainMs (postponements: number): number {
-    const { waits } = this.#options.rules
+  tryAgainMs (postponements: number, { waits }: RetryRules<Subject> = this.#options.rules): number {
     return waitMsAfter({ retries: Infinity, waits }, postponements + 1, undefined, cryptoRandom)!
   }
 

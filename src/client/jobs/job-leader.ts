@@ -3,13 +3,14 @@
  * connections, and its silence looks like an empty queue. So while a request is slow, the client asks the other
  * replicas in turn for the current leader.
  */
+import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import { jobTubes } from '../../protocol/apis/jobs.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
-import { ClosedError } from '../errors/connection-error.ts'
+import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
 import type { Cluster, PartitionInfo } from '../cluster/cluster.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 
@@ -17,6 +18,8 @@ export const jobsFeature = 'job queue'
 
 const checkMs = 1000
 const noLeader = -1
+/** An election or a restart takes less than this, so only a longer loss of the leader is worth a report. */
+const quietOutageMs = 5000
 
 interface Watched {
   /** The broker that the request was sent to, or {@link noLeader} for a leader lookup. */
@@ -41,6 +44,11 @@ async function createQueue (pool: Cluster): Promise<void> {
 }
 
 export class JobLeader {
+  /** Whether the latest request has got a connection to the leader. */
+  isConnected = false
+  onConnectionFailed: ((error: ConnectionError) => void) | undefined
+  /** When the connection was lost. The first failure is reported at once if there has never been one. */
+  #lostAtMs = -Infinity
   readonly #cluster: Cluster
   /** The latest metadata of the queue's partition that named a leader. */
   #partition: PartitionInfo | undefined
@@ -58,6 +66,10 @@ export class JobLeader {
     this.#cluster = cluster
   }
 
+  get clusterId (): string | null {
+    return this.#cluster.id
+  }
+
   /** Returns the node id of the leader. @throws BrokerError  LEADER_NOT_AVAILABLE */
   async find (pool: Cluster): Promise<number> {
     if (this.#isClosed) throw new ClosedError()
@@ -71,6 +83,14 @@ export class JobLeader {
   /** Whether requests go to this broker, as far as the client knows. */
   isAt (node: number): boolean {
     return node === this.#node && !this.#isClosed
+  }
+
+  /** Takes note that a request has failed before it had a connection to the leader. */
+  unreached (error: unknown): void {
+    const nowMs = systemClock.monotonicMs()
+    if (this.isConnected) this.#lostAtMs = nowMs
+    this.isConnected = false
+    if (error instanceof ConnectionError && nowMs - this.#lostAtMs >= quietOutageMs) this.onConnectionFailed?.(error)
   }
 
   /** Forgets the cached leader after a request to it failed, so that the next request looks it up again. */

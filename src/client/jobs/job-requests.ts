@@ -132,7 +132,7 @@ export class JobRequests {
             : bypass.to(node).catch(() => cluster.to(node))
           const connection = await inTime(leader.watch(node, opening))
           if (prepare !== undefined) await inTime(leader.watch(node, prepare(connection)))
-          isSent = true
+          isSent = leader.isConnected = true
           const inFlight = leader.watch(node, step(connection, isRetry, node))
           // Enforce the deadline only if the request is safe to repeat and is not a long poll. A retry after a
           // full-disk error is exempt too: a timeout would rethrow that error, which tells the caller that nothing was
@@ -149,7 +149,10 @@ export class JobRequests {
           if (connect === undefined) this.#inFlight--
         }
       },
-      error => isRetriable(error) && (canRepeat || !isSent || isRejection(error)),
+      error => {
+        if (!isSent) leader.unreached(error)
+        return isRetriable(error) && (canRepeat || !isSent || isRejection(error))
+      },
       outage
     )
   }

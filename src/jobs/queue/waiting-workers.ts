@@ -73,6 +73,8 @@ const pollMs = 200
 const changed = 'the waiting workers have changed'
 
 export class WaitingWorkers {
+  /** Whether the latest request for jobs has succeeded. */
+  isAnswered = false
   readonly #storage: JobStorage
   readonly #onReserved: (job: Job, lease: JobLease) => void
   /** Returns a job to the storage if it was reserved for a worker that has stopped waiting. */
@@ -248,6 +250,7 @@ export class WaitingWorkers {
       const waiting = line.waking?.signal
       const lease = new JobLease()
       const claimed = await this.#storage.claim(workers[0]!.topics, Math.min(wanted, claimJobsMax), token, waiting)
+      this.isAnswered = true
       const found = claimed.map(job => ({ ...job, token }))
       const mayHaveMore = found.length === claimJobsMax
       if (mayHaveMore) line.mustRetry = true
@@ -269,6 +272,7 @@ export class WaitingWorkers {
       for (const job of found.slice(given)) this.#release(job)
       return Math.min(Infinity, ...found.map(job => job.ttrMs))
     } catch (error) {
+      this.isAnswered = false
       for (const worker of workers) {
         this.#remove(line, worker, worker.cancelLeaving === undefined ? () => worker.reject(error) : worker.end!)
       }

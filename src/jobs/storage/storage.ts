@@ -29,6 +29,7 @@
  *
  * Objects that a storage returns omit the optional fields that do not apply, rather than setting them to undefined.
  */
+import { stallErrors } from '../../protocol/domain/job-stalls.ts'
 import type { RecordState } from '../../protocol/domain/record-states.ts'
 import type { RingMQError } from '../../client/errors/error.ts'
 import type { NewJob } from './new-job.ts'
@@ -141,6 +142,10 @@ export interface JobStorage
    * The queue calls it once, before `open`. The error is `UNAVAILABLE`, and names the address. @internal
    */
   onConnectionFailed?(listener: (error: RingMQError) => void): void
+  /** Whether the latest request has found its server. A storage whose claims wait cannot show that by them. @internal */
+  readonly isConnected?: boolean
+  /** The id of the brokers' cluster, or null until one has responded. @internal */
+  readonly clusterId?: string | null
   /** Whether a topic without jobs is in use nevertheless: it has a worker, or has had jobs lately. @internal */
   knowsTopic?(topic: string): Promise<boolean>
   /**
@@ -229,7 +234,7 @@ export interface JobStorage
 export const sweepJobsMax = 1000
 
 /** The last error of a job whose reservation has expired. */
-export const expiredText = 'the time to run (TTR) expired'
+export const expiredText = stallErrors.expired
 
 /** Shows a job that waits for other jobs as delayed, because programs without flows expect only four states. */
 export const seenState = (state: JobState | 'blocked'): Pick<JobInfo, 'state' | 'isBlocked'> =>

@@ -1,33 +1,43 @@
 /**
- * Runs a stalled job alone in its process. A job has stalled if its worker vanished while running it. The job may have
- * caused that crash, and another crash would count against every job that the process holds.
+ * Finds the job that crashes its process, and spares the jobs beside it. A job has stalled if its worker vanished while
+ * holding it, so one crash counts against every job of the process. Most stalls are nobody's fault, so the precautions
+ * grow with the suspicion:
  *
- * When a worker gets a stalled job, the process is *closed*: no task reserves. The job waits for the running handlers,
- * and then runs. Each of these two phases keeps the process closed for at most `phaseMsMax`, so that one long job
- * cannot block all tasks. Two stalled jobs never run at once, so a fatal job costs any other job at most one crash.
+ * ```
+ *  stalled   it runs as any other job
+ *  suspect   it has stalled again: no other suspect runs in the process, but all other jobs do
+ *  last      one more stall buries it: it runs alone
+ * ```
  *
- * A kill or an outage leaves many stalled jobs, and two rules keep them from starving the others. A handler that was
+ * A job that cannot be admitted is postponed, because a crash would count against it while it waits here. For the same
+ * reason, a job on its last chance is admitted only while no other stalled job runs.
+ *
+ * For a last chance, the process is *closed*: no task reserves. The job waits for the running handlers, and then runs.
+ * Each of these two phases lasts at most `phaseMsMax`, so that one long job cannot block all tasks. A handler that was
  * still running when one wait timed out is not waited for again. After the process has been closed for a total of
- * `phaseMsMax`, it runs no stalled job for as long as it was closed.
+ * `phaseMsMax`, it stays open for as long.
  *
  * A handler that calls `waitFor`, `status`, `peek` or `reserve` may be waiting for another job. It leaves the
- * isolation, because that job could otherwise not run. Once a stalled job has run without crashing the process, its
- * retries no longer run alone.
- *
- * After a stalled job, a task reserves one job at a time until it gets one that has not stalled. It would otherwise
- * reserve and give back a whole claim for each job of the killed worker.
+ * isolation, because that job could otherwise not run.
  */
 import type { Clock } from '../../base/clock.ts'
 import { sharedByCopies } from '../../base/host/copies.ts'
 import { programClock } from '../../base/host/program-time.ts'
 import { unlessAborted } from '../../client/arguments.ts'
-import { startProgramTimer } from '../../client/timers.ts'
+import { programSleep, startProgramTimer, untilAborted } from '../../client/timers.ts'
 import { within } from '../stopping.ts'
+
+export type Suspicion = 'stalled' | 'suspect' | 'last'
+
+/** The jobs of one crash return at about the same time, in several tubes. A stalled job waits this long for the rest. */
+const arrivalMs = 50
+/** Each postponed job waits one step longer than the one before, so that they return one at a time. */
+const spacing = { stepMs: 100, msMax: 5000 }
 
 export class Isolation {
   readonly #phaseMsMax: number
   readonly #clock: Clock
-  /** The workers that are reserving or running a job. A stalled job waits for them, so that it can run alone. */
+  /** The workers that are reserving or running a job. A job on its last chance waits for them. */
   readonly #workers = new Set<symbol>()
   #closing = new AbortController()
   /**
@@ -35,13 +45,18 @@ export class Isolation {
    * `Promise.withResolvers` and would fail on import, before the version check could explain why.
    */
   #opening: PromiseWithResolvers<void> | undefined
-  /** The worker whose job must run alone, because that job may have crashed an earlier worker. */
-  #stalledWorker: symbol | undefined
+  /** The workers whose stalled jobs were admitted. */
+  readonly #admitted = new Map<symbol, Suspicion>()
+  /** The one of them whose job is a suspect or on its last chance. */
+  #suspect: symbol | undefined
+  /** The postponements that are not stored yet. */
+  readonly #postponing = new Set<Promise<void>>()
+  #postponedCount = 0
   #whenAlone: () => void = () => {}
   #closedAtMs = 0
   /**
-   * The total time for which workers were paused so that stalled jobs could run alone. Once it reaches `phaseMsMax`,
-   * stalled jobs must wait for the same length of time, to let the other jobs run.
+   * The total time for which workers were paused so that jobs could run alone. Once it reaches `phaseMsMax`, such
+   * jobs must wait for the same length of time, to let the other jobs run.
    */
   #closedMs = 0
   #restEndMs = -Infinity
@@ -56,8 +71,16 @@ export class Isolation {
     return this.#closing.signal
   }
 
-  get admitsStalled (): boolean {
-    return this.#stalledWorker === undefined && this.#clock.monotonicMs() >= this.#restEndMs
+  admits (suspicion: Suspicion): boolean {
+    if (suspicion === 'last') return this.#admitted.size === 0 && this.#clock.monotonicMs() >= this.#restEndMs
+    return this.#suspect === undefined || (suspicion === 'stalled' && this.#admitted.get(this.#suspect) !== 'last')
+  }
+
+  /** Calls `release` with the delay for a job that was not admitted. */
+  async postpone (release: (delayMs: number) => Promise<void>): Promise<void> {
+    const postponing = release(Math.min(++this.#postponedCount * spacing.stepMs, spacing.msMax))
+    this.#postponing.add(postponing)
+    await postponing.finally(() => this.#postponing.delete(postponing))
   }
 
   /** Resolves when workers may reserve again, or the signal is aborted. */
@@ -75,19 +98,30 @@ export class Isolation {
   leave (worker: symbol): void {
     this.#workers.delete(worker)
     if (this.#workers.size === 0) this.#whenAlone()
-    if (worker !== this.#stalledWorker) return
-    this.#stalledWorker = undefined
+    if (!this.#admitted.delete(worker) || worker !== this.#suspect) return
+    this.#suspect = undefined
     this.#open()
   }
 
   /**
-   * Runs a job that may have crashed its previous worker, once all other workers have finished their jobs. The caller
-   * has checked {@link admitsStalled}.
+   * Runs a stalled job once a crash would harm no job that it must not. The caller has checked {@link admits}.
    *
    * @param signal  ends the wait for the others; `run` is called all the same
    */
-  async alone (worker: symbol, signal: AbortSignal, run: () => Promise<void>): Promise<void> {
-    this.#stalledWorker = worker
+  async run (worker: symbol, suspicion: Suspicion, signal: AbortSignal, run: () => Promise<void>): Promise<void> {
+    this.#admitted.set(worker, suspicion)
+    if (suspicion !== 'stalled') [this.#suspect, this.#postponedCount] = [worker, 0]
+    try {
+      if (suspicion === 'last') return await this.#alone(worker, signal, run)
+      await programSleep(arrivalMs, signal)
+      await untilAborted(Promise.allSettled(this.#postponing), signal)
+      await run()
+    } finally {
+      this.leave(worker)
+    }
+  }
+
+  async #alone (worker: symbol, signal: AbortSignal, run: () => Promise<void>): Promise<void> {
     this.#closedAtMs = this.#clock.monotonicMs()
     this.#workers.delete(worker)
     this.#closing.abort()
@@ -99,14 +133,9 @@ export class Isolation {
       if (!signal.aborted) this.#workers.clear()
     }
     const cancel = startProgramTimer(this.#phaseMsMax, () => {
-      if (worker === this.#stalledWorker) this.#open()
+      if (worker === this.#suspect) this.#open()
     })
-    try {
-      await run()
-    } finally {
-      cancel()
-      this.leave(worker)
-    }
+    await run().finally(cancel)
   }
 
   #open (): void {

@@ -2,13 +2,14 @@
 import { guarded } from '../../client/callbacks.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import type { Job } from '../job.ts'
+import type { TaskJob } from '../job-record.ts'
 import { failureOf } from '../queue/feature-arguments.ts'
 import type { Outcome } from '../storage/storage.ts'
-import type { Serializer } from './task-options.ts'
 
 /** What a listener for a task's event `completed` receives. */
 export interface JobCompleted<T = unknown, Result = unknown> {
-  readonly job: Job
+  /** The job's record, with the state `done`. */
+  readonly job: TaskJob<T, Result>
   /** The value that the job was put with. */
   readonly value: T
   /** What the handler has returned, whether or not the job keeps its result. */
@@ -17,7 +18,8 @@ export interface JobCompleted<T = unknown, Result = unknown> {
 
 /** What a listener for a task's event `failed` receives. */
 export interface JobFailed<T = unknown> {
-  readonly job: Job
+  /** The job's record, with its new state and error. */
+  readonly job: TaskJob<T>
   /** The value that the job was put with, or undefined if the job's body cannot be deserialized. */
   readonly value: T | undefined
   /** What the handler has thrown, or the error `TOO_MANY_ATTEMPTS` if the job has stalled too often. */
@@ -26,12 +28,22 @@ export interface JobFailed<T = unknown> {
   readonly willRetry: boolean
 }
 
+/** What a listener for a task's event `stalled` receives. */
+export interface JobStalled<T = unknown> {
+  /** The job's record. `crashes` says how often it has stalled. */
+  readonly job: TaskJob<T>
+  /** The value that the job was put with, or undefined if the job's body cannot be deserialized. */
+  readonly value: T | undefined
+}
+
 /** The events of `task.on`, each with the argument of its listeners. */
 export interface TaskEvents<T = unknown, Result = unknown> {
   /** The storage has recorded that a job is complete. */
   readonly completed: JobCompleted<T, Result>
   /** The storage has recorded that an attempt has failed. Postponed, interrupted and cancelled jobs do not fail. */
   readonly failed: JobFailed<T>
+  /** The task is about to run or bury a job whose last worker has vanished, or has let its TTR expire. */
+  readonly stalled: JobStalled<T>
 }
 
 /** What a handler has returned or thrown, with the job as the handler saw it. */
@@ -45,6 +57,7 @@ interface Attempt {
   readonly stored: Outcome | undefined
   readonly ending: Ending | undefined
   readonly isReleased: boolean
+  readonly ageMs: number
 }
 
 type Listener = (event: never) => unknown
@@ -56,12 +69,12 @@ export const errorOf = ({ job, error }: Ending, stored: { readonly error?: strin
   error ?? new Error(stored.error ?? `the handler has released or buried job ${job.id}`)
 
 export class TaskListeners {
-  readonly #listeners = { completed: new Set<Listener>(), failed: new Set<Listener>() }
-  readonly #serializer: Serializer<unknown>
+  readonly #listeners = { completed: new Set<Listener>(), failed: new Set<Listener>(), stalled: new Set<Listener>() }
+  readonly #recordOf: (job: Job) => TaskJob
   readonly #report: (error: unknown, job: Job) => void
 
-  constructor (serializer: Serializer<unknown>, report: (error: unknown, job: Job) => void) {
-    this.#serializer = serializer
+  constructor (recordOf: (job: Job) => TaskJob, report: (error: unknown, job: Job) => void) {
+    this.#recordOf = recordOf
     this.#report = report
   }
 
@@ -81,13 +94,45 @@ export class TaskListeners {
   }
 
   /** The stored outcome chooses the event, because a handler may have ended its job itself before it returned. */
-  notify ({ stored, ending, isReleased }: Attempt): void {
+  notify (attempt: Attempt): void {
+    const { stored, ending, isReleased } = attempt
     if (stored === undefined || ending === undefined || (stored.to === 'ready' && stored.postpone === true)) return
     const name = stored.to === 'deleted' ? 'completed' : 'failed'
     if (this.#listeners[name].size === 0) return
-    const { job, result } = ending
+    const { result } = ending
     const details = stored.to === 'deleted' ? { result } : { error: errorOf(ending, stored), willRetry: isReleased }
-    const event = { job, value: this.#valueOf(job), ...details }
+    this.#emit(name, this.endedJob(attempt), details)
+  }
+
+  notifyStalled (job: Job): void {
+    if (this.#listeners.stalled.size > 0) this.#emit('stalled', this.#recordOf(job), {})
+  }
+
+  /** Returns the record of a job whose outcome is stored. Its times go by the storage's clock, as `startMs` does. */
+  endedJob ({ stored, ending, isReleased, ageMs }: Attempt): TaskJob {
+    const [outcome, job] = [stored!, this.#recordOf(ending!.job)]
+    const nowMs = job.startMs && job.startMs + Math.round(ageMs)
+    const end = nowMs !== undefined && { endMs: nowMs }
+    if (outcome.to === 'deleted') {
+      const { error, lastError, ...done } = job
+      const result = outcome.isResultDropped === true ? { isResultDropped: true } : { result: ending!.result }
+      return { ...done, state: 'done', ...result, ...end }
+    }
+    const { error, stack } = outcome
+    const failed = {
+      ...job,
+      ...error !== undefined && { error, lastError: error },
+      ...stack !== undefined && { stack }
+    }
+    if (outcome.to === 'buried' || !isReleased) {
+      return { ...failed, state: outcome.to === 'buried' ? 'buried' : 'cancelled', ...end }
+    }
+    if (outcome.delayMs === 0) return { ...failed, state: 'ready' }
+    return { ...failed, state: 'delayed', ...nowMs !== undefined && { dueMs: nowMs + outcome.delayMs } }
+  }
+
+  #emit (name: keyof TaskEvents, job: TaskJob, details: object): void {
+    const event = { job, value: job.value, ...details }
     // The list is copied, because a listener may add another.
     for (const listener of [...this.#listeners[name]]) {
       guarded(listener, cause => {
@@ -97,18 +142,13 @@ export class TaskListeners {
     }
   }
 
-  /** Reads the value anew, because the handler may have changed its own, or may not have run. */
-  #valueOf ({ body }: Job): unknown {
-    try {
-      return this.#serializer.deserialize(body)
-    } catch {
-      return undefined
-    }
-  }
-
   #checked (name: keyof TaskEvents, listener: Listener): Set<Listener> {
-    if (name !== 'completed' && name !== 'failed') {
-      throw invalidArgument('event', name, "'completed' or 'failed'; the task's option onError receives errors")
+    if (!Object.hasOwn(this.#listeners, name)) {
+      throw invalidArgument(
+        'event',
+        name,
+        "'completed', 'failed' or 'stalled'; the task's option onError receives errors"
+      )
     }
     if (typeof listener !== 'function') throw invalidArgument('listener', listener, 'a function')
     return this.#listeners[name]

@@ -1,5 +1,5 @@
 /** What a program gives a task, and what its handler gets. */
-import type { Duration } from '../../client/arguments.ts'
+import type { CallOptions, Duration } from '../../client/arguments.ts'
 import type { AttemptContext } from '../../client/attempts/contexts.ts'
 import {
   checkedBackOff,
@@ -18,7 +18,7 @@ import {
   rejection,
   requireUnit
 } from '../queue/arguments.ts'
-import type { Job } from '../job.ts'
+import type { TaskJob } from '../job-record.ts'
 import type { TaskChildStatus, TaskStatus } from '../job-status.ts'
 import { checkedDefaults, type DefaultJobOptions } from './job-defaults.ts'
 import type { Json } from './json.ts'
@@ -33,7 +33,7 @@ import { ResultFormat, type ResultSerializer } from './result-format.ts'
 export type BackOffFunction = (
   failures: number,
   error: unknown,
-  job: Job
+  job: TaskJob
 ) => Duration | Date | PromiseLike<Duration | Date>
 
 /** A job for `task.putBatch`. */
@@ -52,7 +52,8 @@ export interface Serializer<T> {
 
 /** What a handler receives in addition to its value. */
 export interface JobContext<Progress = unknown> extends AttemptContext {
-  readonly job: Job
+  /** The job's record. */
+  readonly job: TaskJob
   /**
    * Releases the job to run again after a delay or at a date, for example at a rate limit. This does not count as a
    * failure or use up a retry. The handler should return afterwards. Without a delay, the wait doubles with each
@@ -85,6 +86,12 @@ export interface JobContext<Progress = unknown> extends AttemptContext {
 export interface PostponeOptions {
   /** Whether the other jobs with this job's key wait for the delay too; false by default. */
   readonly holdKey?: boolean | undefined
+}
+
+/** Options of `task.waitUntilReady`. */
+export interface ReadyOptions extends CallOptions {
+  /** How long to wait. By default there is no limit. */
+  readonly timeout?: Duration | undefined
 }
 
 /** A task that a handler passes to `results(task)`. TypeScript uses it to infer the type of the results. */
@@ -133,7 +140,8 @@ export interface TaskOptions<T, Result = unknown, Progress = unknown, Read = Jso
   readonly retries?: number | undefined
   /**
    * How often a job is tried again after it has stalled, before it is buried. A job stalls when its worker vanishes or
-   * lets the TTR run out. By default as often as `retries`, and at least 3 times.
+   * lets the TTR run out. By default as often as `retries`, and at least 3 times. With 0, it is buried at its first
+   * stall. Otherwise it is buried only after it has stalled while running alone, so 1 acts as 2.
    */
   readonly crashRetries?: number | undefined
   /**
@@ -147,9 +155,9 @@ export interface TaskOptions<T, Result = unknown, Progress = unknown, Read = Jso
    */
   readonly timeout?: Duration | undefined
   /** Called when the task has buried a job. */
-  readonly onGiveUp?: GiveUpListener<Job> | undefined
+  readonly onGiveUp?: GiveUpListener<TaskJob<NoInfer<Value>>> | undefined
   /** Called with each error, and with the job if there is one. By default, errors are printed. */
-  readonly onError?: ((error: unknown, job: Job | undefined) => void) | undefined
+  readonly onError?: ((error: unknown, job: TaskJob<NoInfer<Value>> | undefined) => void) | undefined
 }
 
 const optionNames = [
@@ -168,9 +176,10 @@ const optionNames = [
 ] as const satisfies ReadonlyArray<keyof TaskOptions<unknown>>
 const workerNames = ['concurrency', 'retries', 'crashRetries', 'backOff', 'timeout', 'onGiveUp', 'onError'] as const
 const defaultRetries = 3
+export const concurrencyMax = 1000
 
 /** The options of a task, with their defaults. */
-export interface TaskSettings extends RetryRules<Job> {
+export interface TaskSettings extends RetryRules<TaskJob> {
   readonly topic: string
   readonly handler: TaskOptions<unknown>['handler']
   readonly serializer: Serializer<unknown>
@@ -179,7 +188,7 @@ export interface TaskSettings extends RetryRules<Job> {
   readonly concurrency: number
   readonly crashRetries: number
   readonly timeoutMs: number
-  readonly onGiveUp: GiveUpListener<Job> | undefined
+  readonly onGiveUp: GiveUpListener<TaskJob> | undefined
   readonly onError: TaskOptions<unknown>['onError']
 }
 
@@ -197,7 +206,7 @@ export function taskSettings (options: Partial<TaskOptions<unknown>> = {}): Task
     serializer,
     resultFormat: new ResultFormat(topic!, options.resultSerializer),
     jobDefaults: checkedDefaults(options.defaultJobOptions),
-    concurrency: checkedCount('concurrency', concurrency, 1000),
+    concurrency: checkedCount('concurrency', concurrency, concurrencyMax),
     retries: checkedRetries('retries', retries),
     crashRetries: checkedRetries('crashRetries', options.crashRetries ?? Math.max(retries, defaultRetries)),
     waits: checkedBackOff(options.backOff, jobWaitDaysMax),

@@ -6,6 +6,7 @@ import { suggestion } from '../../base/text/nearest.ts'
 import { shown } from '../../client/errors/error.ts'
 import type { JobScheduleTiming } from '../../client/schedule-timing.ts'
 import {
+  checkedCount,
   checkedDuration,
   checkOptions,
   mapBatch,
@@ -32,7 +33,15 @@ import type { ListOptions, StopOptions } from '../queue/queue-options.ts'
 import { readStatus, waitForJob } from '../queue/statuses.ts'
 import type { AddedJob } from '../storage/storage-control.ts'
 import type { TaskEvents } from './task-events.ts'
-import { needsHandler, type Serializer, type TaskOptions, taskSettings, type ValueToPut } from './task-options.ts'
+import {
+  concurrencyMax,
+  needsHandler,
+  type ReadyOptions,
+  type Serializer,
+  type TaskOptions,
+  taskSettings,
+  type ValueToPut
+} from './task-options.ts'
 import { TaskWorkers } from './task-workers.ts'
 
 const batchJobNames = ['value', ...putOptionNames]
@@ -271,6 +280,50 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>, 
     this.#workers.start()
   }
 
+  /** Whether the task takes jobs: it is started, neither paused nor closing, and can reach its storage. */
+  get isReady (): boolean {
+    return this.#workers.isReady
+  }
+
+  /**
+   * Resolves as soon as {@link isReady} is true. Without a `timeout`, it outlasts any outage or pause.
+   *
+   * @throws RingMQError  TIMEOUT, which names the cause; NOT_STARTED; CLOSED
+   */
+  async waitUntilReady (options: ReadyOptions = {}): Promise<void> {
+    checkOptions(options, ['timeout', 'signal'])
+    await this.#workers.waitUntilReady(checkedDuration('timeout', options.timeout, 0) ?? Infinity, options.signal)
+  }
+
+  /**
+   * Stops this task object from taking jobs until {@link resume} is called, and resolves when its running handlers are
+   * done. Inside one of them, it does not wait. To pause the workers of all processes, call `queue.pause`.
+   *
+   * @throws RingMQError  INVALID_ARGUMENT if the task has no handler
+   */
+  async pause (): Promise<void> {
+    await this.#workers.pause()
+  }
+
+  /** Ends a {@link pause} of this task object. @throws RingMQError  CLOSED; INVALID_ARGUMENT if it has no handler */
+  resume (): void {
+    this.#workers.resume()
+  }
+
+  /** Whether this task object is paused. It says nothing about a pause of the tube. */
+  get isPaused (): boolean {
+    return this.#workers.pool.isPaused
+  }
+
+  /** How many jobs are processed at the same time. It can be set at any time, and running handlers then continue. */
+  get concurrency (): number {
+    return this.#workers.pool.concurrency
+  }
+
+  set concurrency (count: number) {
+    this.#workers.setConcurrency(checkedCount('concurrency', count, concurrencyMax))
+  }
+
   /**
    * Stops reserving jobs, and resolves when the running handlers are done. Without a `timeout`, it waits as long as
    * they take. When the timeout expires, their `cutoff` is aborted and their jobs are released without using up an
@@ -346,4 +399,15 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>, 
   }
 }
 recogniseCopies(Task, 'Task')
-refuseSurplusArguments(Task, ['put', 'add', 'putBatch', 'child', 'setSchedule', 'empty', 'list', 'waitFor', 'close'])
+refuseSurplusArguments(Task, [
+  'put',
+  'add',
+  'putBatch',
+  'child',
+  'setSchedule',
+  'empty',
+  'list',
+  'waitFor',
+  'waitUntilReady',
+  'close'
+])

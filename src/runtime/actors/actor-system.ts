@@ -283,6 +283,12 @@ export class ActorSystem implements CellHost {
     return isBusy
   }
 
+  /** Returns the earliest {@link Actor.nextJobMs}. */
+  nextJobMs (): number {
+    const running = this.#cells.filter(cell => cell?.state === ActorState.running)
+    return running.reduce((firstMs, cell) => Math.min(firstMs, cell!.actor!.nextJobMs?.() ?? Infinity), Infinity)
+  }
+
   /** Calls {@link Actor.checkInvariants} of each running actor. */
   checkInvariants (): void {
     for (const cell of this.#cells) if (cell?.state === ActorState.running) cell.actor!.checkInvariants?.()

@@ -100,10 +100,10 @@ t.test('postpone is refused after its handler has ended', async t => {
   t.throws(() => context.postpone('1s'), { code: 'INVALID_ARGUMENT', message: /after its handler had ended/ })
 })
 
-t.test('a handler that keeps postponing by 0 is warned', async t => {
-  const { context, warnings } = start(t, undefined, 100)
+t.test('a handler that keeps postponing by 0 is slowed down', async t => {
+  const { attempt, context } = start(t, undefined, 100)
   await context.postpone(Number(null))
-  t.match(warnings(), [/keeps calling postpone with 0/])
+  t.ok(attempt.postponedMs()! > 0)
 })
 
 t.test('a consumer refuses holdKey and other options', async t => {

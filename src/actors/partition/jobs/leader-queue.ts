@@ -243,6 +243,11 @@ export class LeaderQueue {
     return { ...this.#tables.tubes.counts, resultBytes, droppedResults, evictedResults, awaited: this.#waiters.idCount }
   }
 
+  get nextDueMs (): number {
+    const { tubes } = this.#tables
+    return this.#isReady ? Math.min(tubes.nextDue, this.#time.dateMs + tubes.keysWaitMs) : Infinity
+  }
+
   /** Whether no request awaits a response, apart from long polls for jobs to reserve or for job results. */
   get isIdle (): boolean {
     return this.#responses.open.size === 0

@@ -32,6 +32,10 @@ export class PendingJobs extends Pending {
   get counts (): QueueCounts | undefined {
     return this.isReady ? this.#queue.counts : undefined
   }
+  /** The next date at which a delay, a pause or the wait of a key ends, or a schedule runs. */
+  get nextJobMs (): number {
+    return Math.min(this.#queue.nextDueMs, this.scheduleStatus?.nextTickAfter(this.time.dateMs) ?? Infinity)
+  }
   /** A number that changes for as long as the jobs are being loaded or indexed. */
   get loadProgress (): number {
     return (this.replay?.progress ?? 0) + this.#queue.placement.placedEnd

@@ -1,6 +1,6 @@
 /** Results, progress, waits and last errors of single jobs. */
 import t, { type Test } from 'tap'
-import { takenBackErrors } from '../../../../src/actors/partition/jobs/queue/job-changes.ts'
+import { stallErrors } from '../../../../src/protocol/domain/job-stalls.ts'
 import { type JobLimits, jobLimitsOf } from '../../../../src/actors/partition/jobs/job-limits.ts'
 import type { JobSettings } from '../../../../src/actors/partition/jobs/leader-queue.ts'
 import { idleWaitMsMax } from '../../../../src/actors/partition/jobs/messages.ts'
@@ -254,7 +254,7 @@ t.test('an expired TTR and a lost worker are last errors, and postponing without
   await jobs.call({ kind: 'abandon-jobs', tokens: [(await take(jobs, 'a')).token], postpone: true })
   const { token } = await take(jobs, 'a')
   for (let i = 0; i < 2; i++) t.equal(await jobs.finish(a, token, 'ready', { postpone: true }), true)
-  t.match(await jobs.find(a), { attempts: 2, lastError: takenBackErrors.lost })
+  t.match(await jobs.find(a), { attempts: 2, lastError: stallErrors.lost })
 })
 
 t.test("beyond their budget, errors stay in the leader's memory", async t => {

@@ -3,7 +3,7 @@ import t from 'tap'
 import { unlimitedMemory } from '../../../../src/actors/common/state-memory.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { JobBodies } from '../../../../src/actors/partition/jobs/queue/job-bodies.ts'
-import { takenBackErrors } from '../../../../src/actors/partition/jobs/queue/job-changes.ts'
+import { stallErrors } from '../../../../src/protocol/domain/job-stalls.ts'
 import { JobResponses } from '../../../../src/actors/partition/jobs/job-responses.ts'
 import { finishRequest, jobOf, type Jobs, limitsRequest, open } from './kit.ts'
 import { bury, complete, hourMs, leaves, putTree, take, waitRequest } from './results-kit.ts'
@@ -48,7 +48,7 @@ t.test('a job shows its whole history', async t => {
   await jobs.call(limitsRequest({ attemptsMax: 2 }))
   await jobs.claim()
   await jobs.cluster.run(200)
-  const expired = { attempts: 2, crashes: 1, timeouts: 1, buries: 1, lastError: takenBackErrors.expired }
+  const expired = { attempts: 2, crashes: 1, timeouts: 1, buries: 1, lastError: stallErrors.expired }
   await expect('buried', 0, { reserves: 4, body: 'x', ...expired })
   await jobs.call({ kind: 'kick-jobs', tube: 'default', limit: 1 })
   await expect('ready', 0, { attempts: 0, crashes: 0, kicks: 2 })

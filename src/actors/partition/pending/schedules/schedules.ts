@@ -52,6 +52,8 @@ export interface ScheduleStatus {
   readonly suspended: number
   /** The time of the earliest scheduled run that is not being written already, or Infinity if there is none. */
   readonly nextTickMs: number
+  /** Like `nextTickMs`, but leaves out the runs that are due by this date, and wait for something other than time. */
+  readonly nextTickAfter: (dateMs: number) => number
   /** Yields a sentence for each schedule that has no owner or is suspended. */
   readonly ownerWarnings: (topic: string) => Iterable<string>
 }
@@ -102,6 +104,7 @@ export class Schedules {
       countByTube: this.#table.countByTube,
       suspended: this.#table.owners.suspendedCount,
       nextTickMs: this.#table.first?.rank ?? Infinity,
+      nextTickAfter: dateMs => this.#nextTickAfter(dateMs),
       ownerWarnings: topic => this.#ownerWarnings(topic)
     }
   }
@@ -159,6 +162,12 @@ export class Schedules {
     if (this.#checkAt === undefined || this.#inFlight.length > 0) return
     const stored = this.#dependencies.store().slots.countIn(SlotState.schedule)
     assert(this.#table.count + this.#receipts.count === stored, 'the leader knows every stored schedule and receipt')
+  }
+
+  #nextTickAfter (dateMs: number): number {
+    const table = this.#table
+    const timed = table.sorted.filter(one => !one.isHeld && table.progressionOf(one).position.dueMs > dateMs)
+    return timed.reduce((firstMs, { rank }) => Math.min(firstMs, rank), Infinity)
   }
 
   *#ownerWarnings (topic: string): Generator<string> {
