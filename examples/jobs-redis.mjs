@@ -1,5 +1,5 @@
-// Programs on any machine share the jobs in a Redis. Needs the package ioredis, and a Redis on 127.0.0.1:6379: `node
-// jobs-redis.mjs`
+// Programs on any machine share the jobs in a Redis. Needs the package ioredis, and a Redis that keeps its data in a
+// crash: `redis-server --appendonly yes`, and then `node jobs-redis.mjs`
 import { JobQueue, RedisStorage } from 'ringmq/jobs'
 
 const url = process.env.REDIS_URL ?? 'redis://127.0.0.1:6379'

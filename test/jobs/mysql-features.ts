@@ -63,26 +63,68 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
   featureConformance(t, start, ['results', 'flows', 'schedules', 'control'])
   sharedFeatures(t, start, ['a', 'b'])
 
-  t.test('over the budget, the oldest results go, and then new ones are dropped', async t => {
+  t.test('over the budget, the oldest results go but not their keys, and then new ones are dropped', async t => {
     await start(t)
     const storage = await open(t)
     await database.run(`INSERT INTO ${prefix}_totals VALUES (-1, 0, ${resultsBytesMax - 10})`)
-    const ids = await storage.put([2, 1, 3].map(hours => newJob('a', { keepMs: hours * hourMs })))
-    const states = async (): Promise<string[]> =>
-      await Promise.all(ids.map(async id => (await storage.status(id)).state))
+    const ids = await storage.put([2, 1, 3].map(hours => newJob('a', { keepMs: hours * hourMs, uniqueId: `${hours}` })))
+    const statuses = async (): Promise<unknown[]> => await Promise.all(ids.map(id => storage.status(id)))
+    const [dropped, whole] = [{ state: 'done', isResultDropped: true }, { state: 'done', result: Buffer.from('1234') }]
     for (const job of await take(storage, 'a', 3)) await end(storage, job, resultOf('1234'))
-    t.same(await states(), ['unknown', 'done', 'done'])
+    t.same(await statuses(), [dropped, whole, whole])
 
     const root = await storage.putFlow(
       [{ ...newJob('a'), parent: 2 }, { ...newJob('a'), parent: 2 }, newJob('b')],
       'fail'
     )
     for (const job of await take(storage, 'a', 2)) await end(storage, job, resultOf('12345678'))
-    t.same(await states(), ['unknown', 'unknown', 'unknown'])
+    t.same(await statuses(), [dropped, dropped, dropped])
+    t.equal(await storage.findId('a', '2'), ids[0])
     t.match(await storage.children(root), [
       { result: Buffer.from('12345678') },
       { state: 'done', isResultDropped: true }
     ])
+  })
+
+  t.test('beyond a million finished jobs, the oldest goes, also if it has lost its result', async t => {
+    await start(t)
+    const storage = await open(t)
+    await database.run(`INSERT INTO ${prefix}_totals VALUES (-1, ${resultsMax - 2}, ${resultsBytesMax - 1})`)
+    const ids = await storage.put([2, 1, 3].map(hours => newJob('a', { keepMs: hours * hourMs })))
+    for (const job of await take(storage, 'a', 3)) await end(storage, job, resultOf('x'))
+    t.same(await Promise.all(ids.map(id => storage.status(id))), [
+      { state: 'unknown' },
+      { state: 'done', isResultDropped: true },
+      { state: 'done', result: Buffer.from('x') }
+    ])
+  })
+
+  t.test('a search pages through more jobs than it sorts, and finds a rare state at once', async t => {
+    await start(t)
+    const storage = await open(t)
+    const [kept] = await storage.put([newJob('a', { keepMs: hourMs })])
+    await end(storage, (await take(storage, 'a'))[0], deleted)
+    const ids = await storage.put(Array.from({ length: 5100 }, () => newJob('a')))
+    const [, delayed] = await storage.put([newJob('b'), newJob('a', { delayMs: hourMs })])
+    const found: number[] = []
+    let cursor: string | undefined
+    do {
+      const page = await storage.search('a', { withFinished: true, cursor })
+      found.push(...page.jobs.map(({ id }) => id))
+      cursor = page.cursor
+    } while (cursor !== undefined)
+    t.equal(found.join(), [kept, ...ids, delayed].join())
+    t.same(await storage.search('a', { state: 'buried' }), { jobs: [] })
+    t.match(await storage.search('a', { state: 'delayed' }), { jobs: [{ id: delayed }], cursor: undefined })
+  })
+
+  t.test('of puts that share a transaction, only the one whose key has another value fails', async t => {
+    await start(t)
+    const storage = await open(t)
+    const put = (uniqueId: string, body: string): Promise<unknown> =>
+      storage.put([newJob('a', { uniqueId, body: Buffer.from(body), mustMatch: true })])
+    const results = await Promise.allSettled([put('x', '1'), put('x', '2'), put('y', '2')])
+    t.match(results, [{ status: 'fulfilled' }, { reason: { code: 'IDEMPOTENCY_KEY_USED' } }, { status: 'fulfilled' }])
   })
 
   t.test('children that wait for their parent do not count towards the million results', async t => {
@@ -123,8 +165,8 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
     await end(storage, (await take(storage, 'a'))[0], deleted)
     const { findUnique } = MySQLPuts.prototype
     let hasMissed = false
-    t.capture(MySQLPuts.prototype, 'findUnique', async function (this: MySQLPuts, session, topic, uniqueId) {
-      const found = await findUnique.call(this, session, topic, uniqueId)
+    t.capture(MySQLPuts.prototype, 'findUnique', async function (this: MySQLPuts, session, job) {
+      const found = await findUnique.call(this, session, job)
       if (hasMissed || found === undefined) return found
       hasMissed = true
       return undefined
@@ -201,7 +243,7 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
     t.same(await overlapping('RECURSIVE', root => slow.status(root)), { state: 'cancelled' })
     t.equal((await overlapping('RECURSIVE', () => slow.counts())).size, 0)
     t.match(await overlapping('progress', root => slow.children(root)), [{ state: 'buried' }])
-    t.equal(await overlapping('parent_id', root => slow.find(root - 1)), undefined)
+    t.match(await overlapping('parent_id', root => slow.find(root - 1)), { state: 'cancelled' })
   })
 
   t.test('a debounced put that restarts after a newer one does not replace it', async t => {

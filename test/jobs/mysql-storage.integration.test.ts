@@ -87,6 +87,19 @@ t.test(usualProduct, options, async t => {
     t.same(await database.rows('SELECT count FROM counter'), [{ count: 1 }])
   })
 
+  t.test('a failed connection is reported while calls still wait', async t => {
+    const proxy = await OutageProxy.open(t, Number(new URL((await Detour.open(t, server)).url).port))
+    const storage = new MySQLStorage({ url: `mysql://root@${proxy.address}/test`, prefix: 'receipts', timeout: '2m' })
+    t.teardown(async () => await storage.close())
+    const failure = new Promise(resolve => storage.onConnectionFailed(resolve))
+    await storage.open()
+    proxy.goAway()
+    const claiming = storage.claim(['empty'], 1, 'token')
+    t.match(await failure, { code: 'UNAVAILABLE', message: `cannot connect to ${proxy.address}` })
+    proxy.recover()
+    t.same(await claiming, [])
+  })
+
   t.test('a put that arrives after its repetition stores nothing', async t => {
     const detour = await Detour.open(t, server)
     const storage = await open(t, detour.url, 'overtaken')
@@ -106,10 +119,8 @@ t.test(usualProduct, options, async t => {
       await server.database.run(`GRANT ALL ON strict.lost_${table} TO limited_lost@localhost`)
     }
     const detour = await Detour.open(t, server)
-    const warnings = t.capture(process, 'emitWarning', () => {})
     const storage = await open(t, detour.url.replace('root', 'limited_lost').replace('/test', '/strict'), 'lost')
-    t.match(warnings(), [{ args: [/until this user can write the table `lost_receipts`/, 'RingMQWarning'] }])
-    const unknown = { code: 'UNAVAILABLE', canRetry: true }
+    const unknown = { code: 'UNAVAILABLE', canRetry: true, message: /this user can write the table `lost_receipts`/ }
 
     let lost = detour.loseResponseTo('INSERT INTO `lost_jobs`')
     await t.rejects(storage.put([newJob('a')]), unknown)
@@ -152,7 +163,7 @@ t.test(usualProduct, options, async t => {
     const warnings = t.capture(process, 'emitWarning', () => {})
     await using queue = await new JobQueue({ storage: new MySQLStorage({ url: detour.url, prefix: 'single' }) }).start()
     await everyCall(queue, 'a')
-    t.match(warnings(), [{ args: [/several statements/, 'RingMQWarning'] }])
+    t.same(warnings(), [])
   })
 
   t.test('workers go on when there is no room for receipts', async t => {

@@ -134,6 +134,26 @@ t.test(
   }
 )
 
+for (const isCluster of [false, true]) {
+  t.test(
+    `a failed connection is reported while calls still wait${isCluster ? ', in a cluster' : ''}`,
+    { skip },
+    async t => {
+      const proxy = await OutageProxy.open(t)
+      proxy.targetPort = (await RedisServer.start(t, { isCluster, announcedPort: proxy.port })).port
+      const storage = new RedisStorage({ url: `redis://${proxy.address}`, isCluster, timeout: '2m' })
+      t.teardown(async () => await storage.close())
+      const failure = new Promise(resolve => storage.onConnectionFailed(resolve))
+      await storage.open()
+      proxy.goAway()
+      const claiming = storage.claim(['a'], 1, 'token')
+      t.match(await failure, { ...unavailable, message: `cannot connect to ${proxy.address}` })
+      proxy.recover()
+      t.same(await claiming, [])
+    }
+  )
+}
+
 t.test('a wrong password or database fails for good, and no error shows the password', { skip }, async t => {
   const server = await RedisServer.start(t)
   await t.rejects(open(t, { url: `${server.url}/16` }), { code: 'STORAGE_FAILED', message: /DB index is out of range/ })

@@ -49,17 +49,17 @@ const timing = timingOf({ every: '1d', offset: (Date.now() + hourMs) % (24 * hou
 const reportOn = (topic: string): NewSchedule => ({ name: 'report', timing, job: newJob(topic) })
 
 export function redisFeatures (t: Test, server: Pick<RedisServer, 'url' | 'call'>, isCluster: boolean): void {
-  const connect = async (t: Test): Promise<RedisStorage> => {
-    const storage = new RedisStorage({ url: server.url, isCluster })
+  const connect = async (t: Test, prefix?: string): Promise<RedisStorage> => {
+    const storage = new RedisStorage({ url: server.url, isCluster, prefix })
     t.teardown(async () => await storage.close())
     await storage.open()
     return storage
   }
-  const start = async (t: Test): Promise<SharedSubject> => {
+  const start = async (t: Test, prefix?: string): Promise<SharedSubject> => {
     await server.call('FLUSHALL')
     return {
       ...shiftClock(t),
-      connect: async () => await connect(t),
+      connect: async () => await connect(t, prefix),
       isPersistent: true,
       leftovers: async () => Number((await server.call('EVAL', countingKeys, '0')).slice(1))
     }
@@ -69,7 +69,8 @@ export function redisFeatures (t: Test, server: Pick<RedisServer, 'url' | 'call'
     await server.call('CONFIG', 'SET', 'maxmemory', String(bytes))
   }
 
-  featureConformance(t, start, ['results', 'flows', 'schedules', 'control'])
+  // The hash tag lets a cluster store batches with several topics.
+  featureConformance(t, t => start(t, isCluster ? '{ringmq}' : undefined), ['results', 'flows', 'schedules', 'control'])
   sharedFeatures(t, start, isCluster ? ['a'] : ['a', '{订}:'])
 
   t.test('programs that set and delete one name at once leave no schedule that is listed and silent', async t => {
@@ -150,6 +151,14 @@ export function redisFeatures (t: Test, server: Pick<RedisServer, 'url' | 'call'
     t.equal((await worker.children(root)).length, 1, 'a worker registers a topic that was lost altogether')
   })
 
+  t.test('a topic without jobs is known while another program works on it', async t => {
+    await start(t)
+    const [storage, worker] = [await connect(t), await connect(t)]
+    await take(worker, 'mail')
+    await until(async () => await storage.knowsTopic('mail'))
+    t.equal(await storage.knowsTopic('mial'), false)
+  })
+
   t.test('an empty topic leaves the registry, unless a put overlaps any step of that', async t => {
     const connection = await RedisConnection.open({ url: server.url, isCluster, minReplicas: 0, timeoutMs: 10_000 })
     t.teardown(() => connection.close())
@@ -168,7 +177,7 @@ export function redisFeatures (t: Test, server: Pick<RedisServer, 'url' | 'call'
     }
   })
 
-  t.test('a flow that fills the memory is stored and found, and a batch never hides that it stored jobs', async t => {
+  t.test('a flow that fills the memory is stored and found, and so is a whole batch', async t => {
     await start(t)
     const storage = await connect(t)
     const { runAt } = RedisTopics.prototype
@@ -188,9 +197,8 @@ export function redisFeatures (t: Test, server: Pick<RedisServer, 'url' | 'call'
     await other.setPaused('a', true)
     t.equal(await other.cancel(root), 'cancelled')
     await limitMemory(t, 0)
-    const putting = storage.put([newJob(b), newJob(c)])
-    await (isCluster ? t.rejects(putting, { code: 'UNAVAILABLE', message: /\["a\}b"\] were stored/ }) : putting)
-    t.same([...(await other.counts()).keys()].sort(), isCluster ? [b] : [b, c])
+    await storage.put([newJob(b), newJob(c)])
+    t.same([...(await other.counts()).keys()].sort(), [b, c])
   })
 
   t.test('a debounced put that arrives after a newer one does not replace it', async t => {
@@ -206,7 +214,9 @@ export function redisFeatures (t: Test, server: Pick<RedisServer, 'url' | 'call'
 
   t.test('the statuses of a thousand jobs take a few scripts', async t => {
     await start(t)
-    const ids = await (await connect(t)).put(Array.from({ length: 999 }, (_, index) => newJob('ab'[index % 2]!)))
+    const putter = await connect(t)
+    const put = (topic: string): Promise<number[]> => putter.put(Array.from({ length: 499 }, () => newJob(topic)))
+    const ids = [...await put('a'), ...await put('b')]
     const calls = t.capture(RedisTopics.prototype, 'run', RedisTopics.prototype.run)
     const storage = await connect(t)
     const statuses = await Promise.all([5000, ...ids].map(id => storage.status(id)))
@@ -248,11 +258,15 @@ export function redisFeatures (t: Test, server: Pick<RedisServer, 'url' | 'call'
   })
 
   if (isCluster) {
-    t.test('a flow with two topics is rejected, and stores nothing', async t => {
+    t.test('a flow or a batch with two topics is rejected, and stores nothing', async t => {
       await start(t)
       await t.rejects((await connect(t)).putFlow([{ ...newJob('a'), parent: 1 }, newJob('b')], 'fail'), {
         code: 'NOT_SUPPORTED',
         message: /Redis Cluster, all jobs of a flow need the same topic/
+      })
+      await t.rejects((await connect(t)).put([newJob('a'), newJob('b')]), {
+        code: 'NOT_SUPPORTED',
+        message: /put one batch for each topic/
       })
       t.equal(await server.call('DBSIZE'), ':0')
     })
@@ -273,11 +287,18 @@ export function redisFeatures (t: Test, server: Pick<RedisServer, 'url' | 'call'
       Number((await server.call('HLEN', `ringmq:{topic:${topic}}:bodies`)).slice(1))
     const ids = await fill('a', 130)
     t.equal(await count('a'), 127)
-    t.match([await storage.status(ids[2]!), await storage.status(ids[3]!)], [{ state: 'unknown' }, { state: 'done' }])
+    t.same(
+      [await storage.status(ids[2]!), await storage.status(ids[3]!)],
+      [{ state: 'done', isResultDropped: true }, { state: 'done', result }]
+    )
+    await storage.put([newJob('keys', { keepMs: hourMs, uniqueId: 'x' })])
+    await end(storage, (await take(storage, 'keys'))[0], { to: 'deleted' })
     await fill('b', 50)
     await (await connect(t)).sweep(['c'])
     await until(async () => await count('a') + await count('b') <= 127)
     t.ok(await count('a') > await count('b') && await count('b') > 0)
+    t.not(await storage.findId('keys', 'x'), undefined, 'no result has cost another topic a key')
+    t.match(await storage.status(ids[0]!), { state: 'done' })
   })
 
   t.test('while the memory is full, ticks wait and children still finish', async t => {

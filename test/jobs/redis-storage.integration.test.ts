@@ -1,5 +1,5 @@
 import t from 'tap'
-import { RedisStorage } from '../../src/jobs/redis/storage.ts'
+import { RedisStorage, type RedisStorageOptions } from '../../src/jobs/redis/storage.ts'
 import { until } from '../support/until.ts'
 import { OutageProxy } from '../support/outage-proxy.ts'
 import { conformance } from './conformance.ts'
@@ -16,7 +16,8 @@ for (const isCluster of [false, true]) {
     const server = await (isCluster ? RedisCluster.start(t) : RedisServer.start(t))
     let subjects = 0
     conformance(t, async t => {
-      const prefix = `test-${++subjects}`
+      // The hash tag lets a cluster store batches with several topics.
+      const prefix = isCluster ? `{test-${++subjects}}` : `test-${++subjects}`
       return {
         connect: async () => {
           const storage = new RedisStorage({ url: server.url, prefix, isCluster })
@@ -99,6 +100,34 @@ t.test('a Redis that may delete jobs is refused, and one that is not there', opt
     message: /ECONNREFUSED/
   })
   t.throws(() => new RedisStorage({ url: '127.0.0.1' }), { code: 'INVALID_ARGUMENT' })
+})
+
+t.test('a Redis that loses jobs in a crash is refused, unless that is accepted or it has jobs', options, async t => {
+  const flags = ['--appendonly', 'no', '--repl-diskless-sync-delay', '0']
+  const server = await RedisServer.start(t, { flags })
+  const open = async (more: Partial<RedisStorageOptions>): Promise<RedisStorage> => {
+    const storage = new RedisStorage({ url: server.url, ...more })
+    t.teardown(async () => await storage.close())
+    await storage.open()
+    return storage
+  }
+  const refusal = { code: 'STORAGE_FAILED', message: /set appendonly to yes, add a replica, .* acceptJobLoss: true/ }
+  await t.rejects(open({}), refusal)
+  t.equal(await server.call('DBSIZE'), ':0')
+  await t.resolves(open({ minReplicas: 1 }), 'no put succeeds before a replica has it')
+  const storage = await open({ prefix: 'used', acceptJobLoss: true })
+  await storage.cancel((await storage.put([newJob('a')]))[0]!)
+  await t.resolves(open({ prefix: 'used' }), 'a service without waiting jobs is in use too')
+  await t.rejects(open({}), refusal)
+
+  await RedisServer.start(t, { flags: [...flags, '--replicaof', '127.0.0.1', String(server.port)] })
+  await until(async () => await server.call('WAIT', '1', '10') === ':1')
+  await t.resolves(open({}))
+
+  await server.call('ACL', 'SETUSER', 'default', '-info')
+  await t.rejects(open({}), { code: 'STORAGE_FAILED', message: /the right \+info, .* acceptJobLoss: true/ })
+  await t.resolves(open({ acceptJobLoss: true }))
+  await t.resolves(open({ prefix: 'used' }))
 })
 
 t.test('Redis dies and comes back: the connection does, too, and nothing is lost', options, async t => {

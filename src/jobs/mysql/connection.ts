@@ -2,6 +2,7 @@
  * One connection to MySQL or MariaDB, on which every step has a deadline. The timeouts of mysql2 do not cover the
  * handshake, and fire after a blocked event loop although the response has arrived.
  */
+import { isLoopback } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
@@ -41,7 +42,12 @@ type Done = (error: Error | null, result?: unknown) => void
  * The part of mysql2 that this module uses. Users install mysql2 themselves, so other storages must not need its types.
  */
 interface Driver {
-  readonly config: { allowPublicKeyRetrieval?: boolean }
+  readonly config: {
+    readonly host: string
+    readonly ssl: unknown
+    socketPath?: string
+    allowPublicKeyRetrieval?: boolean
+  }
   readonly stream: { readonly bytesRead: number, readonly bytesWritten: number, destroy(): void, unref(): void }
   on(event: 'error', listener: (error: Error) => void): void
   connect(done: Done): void
@@ -82,6 +88,8 @@ export class MySQLConnection implements Session {
    * or failover that may belong to another program's session.
    */
   readonly name = `ringmq-${uuidHex(cryptoRandom)}`
+  /** Whether the password has no safe way to MySQL 8, and the program has not said what to do about that. */
+  readonly isExposed: boolean
   readonly #driver: Driver
   readonly #timeoutMs: number
   #roundTripMs = 0
@@ -99,9 +107,12 @@ export class MySQLConnection implements Session {
     const options = { uri: url, connectTimeout: 0, flags: ['FOUND_ROWS'], multipleStatements: true }
     this.#driver = mysql2.createConnection({ ...options, ...tls })
     // Without TLS, MySQL 8 needs the password encrypted with its public key, at a user's first login after a restart.
-    // Older drivers always fetch that key, and would warn of this setting among the options. Whoever could forge the
-    // key could also take over the unencrypted session.
-    if (!new URL(url).searchParams.has('allowPublicKeyRetrieval')) this.#driver.config.allowPublicKeyRetrieval = true
+    // Whoever forges that key learns the password. Older drivers would warn of this setting among the options.
+    const [{ config }, { searchParams }] = [this.#driver, new URL(url)]
+    const hasChosen = searchParams.has('allowPublicKeyRetrieval') || searchParams.has('serverPublicKey')
+    const isLocal = isLoopback(config.host.replace(/^\[|\]$/g, ''))
+    if (isLocal && !hasChosen) config.allowPublicKeyRetrieval = true
+    this.isExposed = !isLocal && !hasChosen && !config.ssl && !config.socketPath
     this.#driver.on('error', error => this.destroy(error))
   }
 

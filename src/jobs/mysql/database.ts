@@ -9,7 +9,7 @@ import { systemClock } from '../../base/clock.ts'
 import { type InTime, isRetriable, retrying, silenceMsOf } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { sleep, startTimer } from '../../client/timers.ts'
-import { isCertificateProblem, messageOf } from '../storage/connection-problems.ts'
+import { connectionFailure, isCertificateProblem, messageOf } from '../storage/connection-problems.ts'
 import {
   type ConnectionOptions,
   loadMySQL2,
@@ -76,6 +76,8 @@ export interface Receipts {
   /** Pauses the receipts if this error says that one could not be written. Its commit has then not happened. */
   pauseAfter(error: Error): boolean
   removeExpired(): Promise<void>
+  /** What the user must change so that receipts can be written. */
+  readonly remedy: string
 }
 
 /** A commit that has been sent. */
@@ -97,6 +99,7 @@ interface Retries {
 /** A connection pool without a size limit. Each call takes a connection, so the caller limits concurrent calls. */
 export class MySQLDatabase {
   receipts: Receipts | undefined
+  onConnectionFailed: ((error: RingMQError) => void) | undefined
   readonly #options: ConnectionOptions
   readonly #busy = new Set<MySQLConnection>()
   readonly #idle: MySQLConnection[] = []
@@ -111,11 +114,14 @@ export class MySQLDatabase {
     this.#options = options
   }
 
-  /** @throws RingMQError  if the database is unreachable or too old */
+  /** @throws RingMQError  if the database is unreachable or too old, or the login is unsafe */
   async open (): Promise<void> {
     this.#mysql2 = await loadMySQL2()
     try {
-      const [row] = await this.#request(session => session.rows('SELECT VERSION() AS version'), { retryMs: 0 })
+      const [row] = await this.#request(async session => {
+        await checkLogin(session)
+        return await session.rows('SELECT VERSION() AS version')
+      }, { retryMs: 0 })
       const version = String(row!['version'])
       const [major = 0, minor = 0] = version.split('.').map(Number)
       const isNew = /mariadb/i.test(version) ? major > 10 || (major === 10 && minor >= 6) : major >= 8
@@ -253,8 +259,11 @@ export class MySQLDatabase {
     try {
       return await retrying(retryMs, attempt, canRetry)
     } catch (error) {
+      const isUnknown = commit !== undefined && commit.find === undefined && this.receipts !== undefined
       giveUpCommit()
-      throw error
+      const { code, message, cause } = error as RingMQError
+      if (!isUnknown || code !== 'UNAVAILABLE') throw error
+      throw new RingMQError(code, `${message}; ${this.receipts!.remedy}`, { canRetry: true, cause })
     }
   }
 
@@ -298,11 +307,12 @@ export class MySQLDatabase {
       await inTime(connection.prepare())
       return undefined
     } catch (error) {
-      if (error instanceof RingMQError) throw error
       connection.destroy(error as Error)
-      const other = this.#takeIdle() ?? await this.#nextFree()
-      if (other === undefined) throw error
-      return other
+      const other = error instanceof RingMQError ? undefined : this.#takeIdle() ?? await this.#nextFree()
+      if (other !== undefined) return other
+      const [problem, { host }] = [failure(error), new URL(this.#options.url)]
+      if (problem.code === 'UNAVAILABLE') this.onConnectionFailed?.(connectionFailure(host, problem))
+      throw error
     }
   }
 
@@ -382,13 +392,25 @@ function isTransient (error: unknown): boolean {
 const codeOf = (error: unknown): RingMQError['code'] =>
   fullErrors.has(errnoOf(error)) ? 'QUEUE_FULL' : isTransient(error) ? 'UNAVAILABLE' : 'STORAGE_FAILED'
 
+function unsafeLogin (cause?: unknown): RingMQError {
+  const message = "the database: the login needs TLS or the server's public key: give MySQLStorage the option ssl, " +
+    'add serverPublicKey to the URL, or add allowPublicKeyRetrieval=true to it if you trust the network'
+  return new RingMQError('STORAGE_FAILED', message, { cause })
+}
+
+/** MySQL 8 remembers a login until it restarts. A program that relied on that would start now, and fail then. */
+async function checkLogin (session: MySQLConnection): Promise<void> {
+  if (!session.isExposed) return
+  const [user = {}] = await session.rows('SHOW CREATE USER CURRENT_USER()').catch((error: unknown) => {
+    if (errnoOf(error) <= 0) throw error
+    return []
+  })
+  if (/IDENTIFIED WITH '(caching_sha2|sha256)_password' AS /.test(Object.values(user).join())) throw unsafeLogin()
+}
+
 function failure (error: unknown, code = codeOf(error)): RingMQError {
   if (error instanceof RingMQError) return error
   const canRetry = code !== 'STORAGE_FAILED'
-  if ((error as { code?: string }).code === 'PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED') {
-    const message = "the login needs TLS or the server's public key: give MySQLStorage the option ssl, add " +
-      'serverPublicKey to the URL, or remove allowPublicKeyRetrieval=false from it'
-    return new RingMQError(code, `the database: ${message}`, { canRetry, cause: error })
-  }
+  if ((error as { code?: string }).code === 'PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED') return unsafeLogin(error)
   return new RingMQError(code, `the database: ${messageOf(error)}`, { canRetry, cause: error })
 }

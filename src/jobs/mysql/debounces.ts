@@ -1,7 +1,7 @@
 /**
- * Debounces jobs in MySQL: a new job replaces the waiting one with the same debounce id. Each id has a row that names
- * its job and, if that job is reserved, the blocked job that runs next. Every change locks these rows first, in key
- * order, then jobs, and then results.
+ * Debounces jobs in MySQL: a new job replaces the waiting or buried one with the same debounce id, and inherits the place
+ * of a waiting one (places.ts). Each id has a row that names its job and, if that job is reserved, the blocked job that
+ * runs next. Every change locks these rows first, in key order, then jobs, and then results.
  *
  * | events | why one job runs at a time, and the last put runs |
  * |---|---|
@@ -13,9 +13,10 @@
  */
 import { createHash } from 'node:crypto'
 import { systemClock } from '../../base/clock.ts'
-import { idsOf, type Session, type Value } from './connection.ts'
+import type { Session, Value } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import { deleteStatement, unblockStatement } from './moves.ts'
+import { placeStatement } from './places.ts'
 import type { MySQLResults } from './results.ts'
 import { type MySQLTables, now } from './tables.ts'
 import { type NewJob, sweepJobsMax } from '../storage/storage.ts'
@@ -56,7 +57,7 @@ export class MySQLDebounces {
     ])
   }
 
-  /** Leaves each debounce id with at most its reserved job and its newest waiting job, and cancels the others. */
+  /** Leaves each debounce id with at most its reserved job and its newest other job, and cancels the others. */
   async settle (session: Session, keys: readonly Buffer[], put?: DebouncedPut): Promise<void> {
     if (keys.length === 0) return
     const { debounces, jobs } = this.#tables
@@ -65,11 +66,11 @@ export class MySQLDebounces {
     const ageMs = put?.startMs === undefined ? 0 : Math.floor(systemClock.monotonicMs() - put.startMs)
     const rows = await session.rows(`SELECT *, ${now} AS now_ms FROM ${debounces} WHERE name IN (?)`, [keys])
     const holders = await session.rows(
-      `SELECT id, state FROM ${jobs} FORCE INDEX (PRIMARY) WHERE id IN (?) AND state <> 'buried' FOR UPDATE`,
+      `SELECT id, state, token FROM ${jobs} FORCE INDEX (PRIMARY) WHERE id IN (?) FOR UPDATE`,
       [rows.flatMap(row => [Number(row['job_id']), Number(row['successor_id'])])]
     )
-    const live = new Set(idsOf(holders))
-    const reserved = new Set(idsOf(holders.filter(({ state }) => state === 'reserved')))
+    const live = new Map(holders.map(row => [Number(row['id']), row]))
+    const heirs: Array<readonly [id: number, place: number]> = []
     const added = Map.groupBy(put?.jobs ?? [], ({ key }) => key.toString('hex'))
     const [cancelled, unblocked, used, unused]: [number[], number[], Value[], Buffer[]] = [[], [], [], []]
     for (const row of rows) {
@@ -78,14 +79,17 @@ export class MySQLDebounces {
       const newIds = added.get(key.toString('hex'))?.map(({ id }) => id) ?? []
       if (putMs < lastPutMs && lastPutMs <= nowMs) { for (const id of newIds.splice(0)) cancelled.push(id) }
       const line = [Number(row['job_id']), Number(row['successor_id'])].filter(id => live.has(id)).concat(newIds)
-      const running = reserved.has(line[0]!) ? line.shift() : undefined
+      const running = live.get(line[0]!)?.['state'] === 'reserved' ? line.shift() : undefined
       const waiting = line.pop()
+      const first = line.find(id => live.get(id)?.['state'] !== 'buried')
+      if (newIds.length > 0 && first !== undefined) heirs.push([waiting!, Number(live.get(first)?.['token']) || first])
       for (const id of line) cancelled.push(id)
       if (running === undefined && waiting !== undefined) unblocked.push(waiting)
-      const [first, successor = 0] = [running, waiting].filter(id => id !== undefined)
-      if (first === undefined) unused.push(key)
-      else used.push([key, first, successor, newIds.length > 0 ? putMs : lastPutMs])
+      const [holder, successor = 0] = [running, waiting].filter(id => id !== undefined)
+      if (holder === undefined) unused.push(key)
+      else used.push([key, holder, successor, newIds.length > 0 ? putMs : lastPutMs])
     }
+    if (heirs.length > 0) await session.run(...placeStatement(jobs, heirs))
     if (unblocked.length > 0) await session.run(...unblockStatement(this.#tables, unblocked))
     if (used.length > 0) {
       await session.run(
@@ -123,7 +127,7 @@ export class MySQLDebounces {
       [this.#tidied]
     )
     this.#tidied = rows[sweepJobsMax - 1]?.['name'] as Buffer | undefined ?? Buffer.alloc(0)
-    const unused = rows.filter(({ state }) => state === null || state === 'buried')
+    const unused = rows.filter(({ state }) => state === null)
     await this.change(unused.map(row => row['name'] as Buffer))
     return unused.length > 0
   }

@@ -61,9 +61,8 @@ export class MySQLFlows {
   }
 
   async put (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<AddedJob> {
-    const { topic, uniqueId } = jobs.at(-1)!
     return await this.#database.transact(async session => {
-      const known = uniqueId === undefined ? undefined : await this.#puts.findUnique(session, topic, uniqueId)
+      const known = await this.#puts.findUnique(session, jobs.at(-1)!)
       return { id: known ?? await this.insert(session, jobs, onChildFailure), isNew: known === undefined }
     })
   }

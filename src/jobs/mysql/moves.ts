@@ -1,5 +1,6 @@
 /** The statements that move jobs in MySQL to another state, or delete them. */
 import type { Value } from './connection.ts'
+import { readyKey } from './places.ts'
 import { packStack } from './stacks.ts'
 import { type MySQLTables, now } from './tables.ts'
 import { isPostponed, type Outcome, postponementsOf } from '../storage/storage.ts'
@@ -32,7 +33,8 @@ export const deleteStatement = (
 /** Makes blocked jobs ready or delayed. `LEAST` limits the wait to the job's delay if the clock was set back. */
 export const unblockStatement = ({ jobs }: MySQLTables, ids: readonly number[]): Sql => [
   `UPDATE ${jobs} FORCE INDEX (PRIMARY) SET state = IF(wait_ms > 0 AND sort_key > ${now}, 'delayed', 'ready'),
-    sort_key = IF(state = 'ready', priority, LEAST(sort_key, ${now} + wait_ms)) WHERE id IN (?) AND state = 'blocked'`,
+    sort_key = IF(state = 'ready', ${readyKey}, LEAST(sort_key, ${now} + wait_ms))
+    WHERE id IN (?) AND state = 'blocked'`,
   [ids]
 ]
 

@@ -7,6 +7,8 @@ import type { MySQLDatabase } from './database.ts'
 import { debounceKeyOf, type MySQLDebounces } from './debounces.ts'
 import type { Sql } from './moves.ts'
 import { type Kind, type MySQLTables, now } from './tables.ts'
+import { bodyOf } from './views.ts'
+import { keyHasOtherValue } from '../storage/new-job.ts'
 import type { AddedJob } from '../storage/storage-control.ts'
 import type { NewJob } from '../storage/storage.ts'
 
@@ -84,8 +86,8 @@ export class MySQLPuts {
     const bytesMax = Math.min(statementBytesMax, packetBytesMax / 4)
     const added: AddedJob[] = []
     for (const group of statementsOf(jobs, bytesMax)) {
-      const [{ topic, body, uniqueId }] = group as [JobRow]
-      const known = uniqueId === undefined || areNew ? undefined : await this.findUnique(session, topic, uniqueId)
+      const { body } = group[0]!
+      const known = areNew ? undefined : await this.findUnique(session, group[0]!)
       if (known !== undefined) {
         added.push({ id: known, isNew: false })
         continue
@@ -105,12 +107,16 @@ export class MySQLPuts {
     return added
   }
 
-  /** Returns the id of the unfinished job or the kept result that has this idempotency key. */
-  async findUnique (session: Session, topic: string, uniqueId: string): Promise<number | undefined> {
-    const key = [Buffer.from(topic), Buffer.from(uniqueId)]
-    const job = `SELECT id FROM ${this.#tables.jobs} WHERE topic = ? AND unique_id = ? FOR UPDATE`
-    const [known] = await session.rows(`(${job}) UNION ALL (${this.#resultQuery(1)})`, [...key, ...key])
-    return known === undefined ? undefined : Number(known['id'])
+  /** Returns the id of the job or result that has this job's idempotency key. @throws RingMQError  IDEMPOTENCY_KEY_USED */
+  async findUnique (session: Session, job: NewJob): Promise<number | undefined> {
+    if (job.uniqueId === undefined) return undefined
+    const [{ jobs }, key] = [this.#tables, [Buffer.from(job.topic), Buffer.from(job.uniqueId)]]
+    const query = `SELECT id FROM ${jobs} WHERE topic = ? AND unique_id = ? FOR UPDATE`
+    const [id] = idsOf(await session.rows(`(${query}) UNION ALL (${this.#resultQuery(1)})`, [...key, ...key]))
+    if (id === undefined || job.mustMatch !== true) return id
+    const [row] = await session.rows(`SELECT body, body_rest FROM ${jobs} WHERE id = ?`, [id])
+    if (row !== undefined && !bodyOf(row).equals(job.body)) throw keyHasOtherValue(job)
+    return id
   }
 
   /**
@@ -141,7 +147,7 @@ export class MySQLPuts {
       let given = 0
       for (const { jobs, resolve } of puts) resolve(added.slice(given, given += jobs.length))
     } catch (error) {
-      if (puts.length > 1 && (error as RingMQError).code === 'STORAGE_FAILED') {
+      if (puts.length > 1 && ['STORAGE_FAILED', 'IDEMPOTENCY_KEY_USED'].includes((error as RingMQError).code)) {
         await this.#putAll(puts.slice(0, puts.length >> 1))
         await this.#putAll(puts.slice(puts.length >> 1))
       } else {

@@ -25,6 +25,7 @@ const expiredMax = 1000
 const pauses: BackOff = { firstMs: 1000, msMax: 60_000 }
 
 export class MySQLReceipts implements Receipts {
+  readonly remedy: string
   readonly #database: MySQLDatabase
   readonly #table: string
   readonly #expiry: string
@@ -36,20 +37,15 @@ export class MySQLReceipts implements Receipts {
   constructor (database: MySQLDatabase, prefix: string, timeoutMs: number) {
     this.#database = database
     this.#table = `\`${prefix}_receipts\``
+    this.remedy = `the call may have taken effect, which cannot be checked until this user can write the table ` +
+      `${this.#table}: start one program with the right CREATE, and let any proxy pass several statements in a request`
     this.#expiry = `${now} + ${Math.ceil(Math.min(timeoutMs, 2 ** 48)) + lateMsMax}`
   }
 
-  /** Creates the table, and lets the database use it. If that fails, the program works on with a warning. */
+  /** Creates the table, and lets the database use it. If that fails, only a call with a lost commit notices. */
   async prepare (): Promise<void> {
     this.#database.receipts = this
-    try {
-      await this.#enable(sql => this.#database.runUnlessBusy(sql))
-      await this.removeExpired()
-    } catch (error) {
-      const need = `a call whose commit gets no response fails, until this user can write the table ${this.#table}: ` +
-        'start one program with the right CREATE, and let any proxy pass several statements in one request'
-      process.emitWarning(`${need} (${(error as Error).message})`, 'RingMQWarning')
-    }
+    await this.#enable(sql => this.#database.runUnlessBusy(sql)).then(() => this.removeExpired()).catch(() => {})
   }
 
   resume (session: Session): Promise<void> | undefined {

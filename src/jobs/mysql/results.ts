@@ -13,7 +13,7 @@ import type { Session } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import { deleteStatement } from './moves.ts'
 import { type MySQLTables, now } from './tables.ts'
-import { sweepJobsMax } from '../storage/storage.ts'
+import { type JobKey, sweepJobsMax } from '../storage/storage.ts'
 
 /** The final state for one or more jobs. `result` and `error` are allowed only when a single job finishes. */
 export interface Ending {
@@ -31,6 +31,8 @@ interface Amount {
 const totalsSlots = 16
 /** How many stored results each successive attempt at eviction reads. The first nearly always frees enough. */
 const evictionSteps = [16, 1000, 10_000]
+/** Moves a job that has lost its result before all others by `released_ms`, and keeps the order among such jobs. */
+const strippedShiftMs = -1e15
 /** Periodic sweeps remove expired results. If they fall this far behind, each finishing job removes some too. */
 const sweepLagMs = 5000
 
@@ -97,6 +99,19 @@ export class MySQLResults {
     })
   }
 
+  /** Removes a finished job, unless its flow needs it. */
+  async forget ({ id, topic }: JobKey): Promise<boolean> {
+    const { results } = this.#tables
+    return await this.#database.transact(async session => {
+      const sql = `SELECT bytes FROM ${results} WHERE id = ? AND topic = ? AND expires_ms > ${now} FOR UPDATE`
+      const [row] = await session.rows(sql, [id, Buffer.from(topic)])
+      if (row === undefined) return false
+      await session.run(...deleteStatement(results, ['id', 'bytes'], [id]))
+      await this.#count(session, id % totalsSlots, { results: -1, bytes: -Number(row['bytes']) })
+      return true
+    })
+  }
+
   /** Sets an expiry time on results that were kept for their flow until now. Returns how many it changed. */
   async #release (session: Session, ids: readonly number[]): Promise<number> {
     if (ids.length === 0) return 0
@@ -105,27 +120,37 @@ export class MySQLResults {
     return (await session.run(sql, [ids])).affectedRows
   }
 
-  /** Removes results that have expired, and then the oldest until `excess` is freed. */
+  /**
+   * Removes the jobs that have expired, and then frees `excess` from the oldest. A job takes its idempotency key with it,
+   * so an excess of bytes removes only results.
+   */
   async #free (session: Session, excess: Amount): Promise<Amount> {
     const { results } = this.#tables
     const freed = { results: 0, bytes: 0 }
-    const remove = async (choice: string, isNeeded: () => boolean): Promise<number> => {
+    const dropping = `UPDATE ${results} FORCE INDEX (PRIMARY) SET is_dropped = is_dropped OR bytes > 0, result = NULL,
+      bytes = 0, released_ms = released_ms + ${strippedShiftMs} WHERE id IN (?)`
+    const remove = async (what: keyof Amount, choice: string, isNeeded: () => boolean): Promise<number> => {
       const ids: number[] = []
       for (const row of await session.rows(`SELECT id, bytes FROM ${results} ${choice} FOR UPDATE SKIP LOCKED`)) {
         if (!isNeeded()) break
         ids.push(Number(row['id']))
-        freed.results++
+        freed.results += Number(what === 'results')
         freed.bytes += Number(row['bytes'])
       }
-      if (ids.length > 0) await session.run(...deleteStatement(results, ['id', 'bytes'], ids))
+      if (ids.length === 0) return 0
+      await (what === 'bytes'
+        ? session.run(dropping, [ids])
+        : session.run(...deleteStatement(results, ['id', 'bytes'], ids)))
       return ids.length
     }
     const expired = `FORCE INDEX (by_expiry) WHERE expires_ms <= ${now} ORDER BY expires_ms LIMIT ${sweepJobsMax}`
-    await remove(expired, () => true)
-    const isOver = (): boolean => exceeds(excess, freed)
-    for (const limit of evictionSteps) {
-      const oldest = `FORCE INDEX (by_age) WHERE released_ms IS NOT NULL ORDER BY released_ms LIMIT ${limit}`
-      if (!isOver() || await remove(oldest, isOver) < limit) break
+    await remove('results', expired, () => true)
+    for (const [what, condition] of [['results', 'IS NOT NULL'], ['bytes', '> 0']] as const) {
+      const isOver = (): boolean => excess[what] > freed[what]
+      for (const limit of evictionSteps) {
+        const oldest = `FORCE INDEX (by_age) WHERE released_ms ${condition} ORDER BY released_ms LIMIT ${limit}`
+        if (!isOver() || await remove(what, oldest, isOver) < limit) break
+      }
     }
     return freed
   }

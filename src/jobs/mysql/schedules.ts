@@ -27,6 +27,7 @@ import type { MySQLDatabase } from './database.ts'
 import type { MySQLFlows } from './flows.ts'
 import { bodyPartBytesMax, checkBodies, type MySQLPuts } from './puts.ts'
 import { type MySQLTables, now } from './tables.ts'
+import { bodyOf } from './views.ts'
 
 interface Read extends Schedule {
   readonly nowMs: number
@@ -192,7 +193,7 @@ export class MySQLSchedules {
   /** Puts the job or flow of one run and returns its id, or undefined if a job already has its idempotency key. */
   async #put (session: Session, schedule: Schedule, tickMs: number): Promise<number | undefined> {
     const { jobs, onChildFailure } = runOf(schedule, await this.#template(session, schedule), tickMs)
-    if (await this.#puts.findUnique(session, schedule.topic, jobs.at(-1)!.uniqueId!) !== undefined) return undefined
+    if (await this.#puts.findUnique(session, jobs.at(-1)!) !== undefined) return undefined
     const id = onChildFailure === undefined
       ? (await this.#puts.insert(session, jobs, true))[0]!
       : await this.#flows.insert(session, jobs, onChildFailure)
@@ -203,7 +204,7 @@ export class MySQLSchedules {
   async #template (session: Session, { id }: Schedule): Promise<Template> {
     const [row] = await session.rows(`SELECT * FROM ${this.#tables.schedules} WHERE name = ?`, [Buffer.from(id)])
     return {
-      body: Buffer.concat([row!['body'], row!['body_rest']].filter(part => Buffer.isBuffer(part))),
+      body: bodyOf(row!),
       priority: Number(row!['priority']),
       ttrMs: Number(row!['ttr_ms']),
       keepMs: Number(row!['keep_ms']) || undefined

@@ -19,17 +19,14 @@ export class MySQLStatuses {
   }
 
   /** Returns a job's status. Thousands of callers may poll, so calls in the same event loop turn share queries. */
-  async of (id: number): Promise<StoredStatus> {
-    return await this.#batch.add(id)
+  async of (id: number, wanted: string | undefined): Promise<StoredStatus> {
+    const { id: _, topic, ...status } = await this.#batch.add(id)
+    return topic === (wanted ?? topic) ? status : { state: 'unknown' }
   }
 
-  async ofAll (ids: readonly number[]): Promise<StoredStatus[]> {
-    const found = await this.#read(this.#database, ids)
-    return ids.map(id => {
-      if (!found.has(id)) return { state: 'unknown' }
-      const { id: _id, topic: _topic, ...status } = found.get(id)!
-      return status
-    })
+  async ofAll (ids: readonly number[], reader: Pick<Session, 'rows'> = this.#database): Promise<StoredChild[]> {
+    const found = await this.#read(reader, ids)
+    return ids.map(id => found.get(id) ?? { id, topic: '', state: 'unknown' })
   }
 
   async children (id: number): Promise<StoredChild[]> {
@@ -42,9 +39,8 @@ export class MySQLStatuses {
           [id]
         )
       )
-      const found = await this.#read(session, ids)
       // If a child job was deleted from the database by hand, list it as `unknown` so that its parent notices the loss.
-      return ids.map(id => found.get(id) ?? { id, topic: '', state: 'unknown' })
+      return await this.ofAll(ids, session)
     })
   }
 
@@ -69,12 +65,6 @@ export class MySQLStatuses {
       counts.get(name)![state as JobState | 'blocked' | null ?? 'failed'] = Number(jobs)
     }
     return counts
-  }
-
-  /** A query for the ids of the jobs that have a buried descendant. It takes a topic and a count. */
-  get failedIds (): string {
-    return `${this.#withFailed('')}
-      SELECT DISTINCT id FROM failed JOIN ${this.#tables.jobs} USING (id) WHERE topic = ? ORDER BY id LIMIT ?`
   }
 
   /** Reads the jobs table first. A job that finishes meanwhile moves atomically to the results, and is found there. */

@@ -2,9 +2,9 @@
  * Stores jobs in MySQL or MariaDB, for programs on any machine.
  *
  * The column `sort_key` orders the jobs within each state, so that one index serves reserving, expiring and peeking. It
- * holds a ready job's priority, a delayed or reserved job's deadline, the end of a blocked job's delay, or a buried
- * job's expiry (0 for none). Without that index, reserving would sort and thereby lock all ready jobs, and other
- * workers would find none.
+ * holds a ready job's priority (see places.ts), a delayed or reserved job's deadline, the end of a blocked job's delay,
+ * or a buried job's expiry (0 for none). Without that index, reserving would sort and thereby lock all ready jobs, and
+ * other workers would find none.
  */
 import { recogniseCopies } from '../../base/host/copies.ts'
 import { Semaphore } from '../../base/semaphore.ts'
@@ -16,13 +16,14 @@ import { checkedCount, checkedTimeout, checkOptions } from '../queue/arguments.t
 import { CallRounds } from '../storage/call-rounds.ts'
 import { parsedUrl } from '../storage/connection-problems.ts'
 import { isFinished } from '../storage/flow-rules.ts'
-import { conditionOf, heldBy } from './moves.ts'
+import { conditionOf, heldBy, type Sql } from './moves.ts'
 import { idsOf, type Session } from './connection.ts'
 import { MySQLDatabase } from './database.ts'
 import { MySQLDebounces } from './debounces.ts'
 import { MySQLFlows } from './flows.ts'
 import { FreedKeys } from './freed-keys.ts'
 import { MySQLPauses } from './pauses.ts'
+import { inClaimOrder, nextReady } from './places.ts'
 import { MySQLPuts } from './puts.ts'
 import { MySQLReceipts } from './receipts.ts'
 import { MySQLResults } from './results.ts'
@@ -49,7 +50,8 @@ import type {
   NewJob,
   Outcome,
   JobInfo,
-  StoredJob
+  StoredJob,
+  StoredRecord
 } from '../storage/storage.ts'
 
 /** Options of `new MySQLStorage()`. */
@@ -92,6 +94,7 @@ export class MySQLStorage implements JobStorage {
   readonly #renewals: CallRounds<'change'>
   readonly #puts: MySQLPuts
   readonly #flows: MySQLFlows
+  readonly #results: MySQLResults
   readonly #statuses: MySQLStatuses
   readonly #schedules: MySQLSchedules
   readonly #sweeps: MySQLSweeps
@@ -128,7 +131,7 @@ export class MySQLStorage implements JobStorage {
     this.#tables = new MySQLTables(this.#database, prefix)
     this.#receipts = new MySQLReceipts(this.#database, prefix, timeoutMs)
     this.#jobs = this.#tables.jobs
-    const results = new MySQLResults(this.#database, this.#tables)
+    const results = this.#results = new MySQLResults(this.#database, this.#tables)
     const debounces = new MySQLDebounces(this.#database, this.#tables, results)
     this.#puts = new MySQLPuts(this.#database, this.#tables, debounces)
     this.#flows = new MySQLFlows(this.#database, this.#tables, this.#puts, results, debounces)
@@ -140,7 +143,7 @@ export class MySQLStorage implements JobStorage {
       flows: this.#flows,
       schedules: this.#schedules
     })
-    this.#views = new MySQLViews(this.#database, this.#tables)
+    this.#views = new MySQLViews(this.#database, this.#tables, this.#statuses)
     this.#pauses = new MySQLPauses(this.#database, this.#tables)
     this.#stacks = new StackBudget(this.#database, this.#tables)
     const free = new Semaphore(connectionLimit)
@@ -149,6 +152,11 @@ export class MySQLStorage implements JobStorage {
     const roundCallsMax = { put: putCallsMax, change, read, status: statusCallsMax, alone: 1 }
     this.#rounds = new CallRounds(roundCallsMax, timeoutMs, { free, sharedBy: ['put', 'status'] })
     this.#renewals = new CallRounds({ change }, timeoutMs, { free, sharedBy: [] })
+  }
+
+  /** @internal */
+  onConnectionFailed (listener: (error: RingMQError) => void): void {
+    this.#database.onConnectionFailed = listener
   }
 
   async open (): Promise<void> {
@@ -227,7 +235,7 @@ export class MySQLStorage implements JobStorage {
       .catch(error => this.#schedules.ticking.failed(error))
   }
 
-  async find (id: number): Promise<JobInfo | undefined> {
+  async find (id: number): Promise<StoredRecord | undefined> {
     return (await this.#rounds.run('read', async () => await this.#views.byIds([id])))[0]
   }
 
@@ -239,8 +247,12 @@ export class MySQLStorage implements JobStorage {
     return await this.#rounds.run('read', async () => await this.#statuses.counts(topic))
   }
 
-  async status (id: number): Promise<StoredStatus> {
-    return await this.#rounds.run('status', async () => await this.#statuses.of(id))
+  async status (id: number, _waiting?: AbortSignal, topic?: string): Promise<StoredStatus> {
+    return await this.#rounds.run('status', async () => await this.#statuses.of(id, topic))
+  }
+
+  async forget (job: JobKey): Promise<boolean> {
+    return await this.#rounds.run('alone', async () => await this.#results.forget({ ...job, id: idOf(job) }))
   }
 
   async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
@@ -269,11 +281,6 @@ export class MySQLStorage implements JobStorage {
 
   async isPaused (topic: string): Promise<boolean> {
     return await this.#rounds.run('read', async () => await this.#pauses.has(topic))
-  }
-
-  async failed (topic: string, count: number): Promise<JobInfo[]> {
-    const values = [Buffer.from(topic), count]
-    return await this.#rounds.run('read', async () => await this.#views.byQuery(this.#statuses.failedIds, values))
   }
 
   async search (topic: string, search: JobSearch): Promise<SearchPage> {
@@ -318,14 +325,12 @@ export class MySQLStorage implements JobStorage {
       [topics.map(topic => Buffer.from(topic))]
     )
     if (found.length === 0) return []
-    const heads = found.map(({ topic }) => `(SELECT topic, id, sort_key FROM ${this.#jobs} FORCE INDEX (in_order)
-        WHERE topic = ? AND state = 'ready' AND ${this.#pauses.isRunning(topic as Buffer)}
-        ORDER BY sort_key, id LIMIT ?)`)
-    const next = await this.#database.rows(`${heads.join(' UNION ALL ')} ORDER BY sort_key, id LIMIT ?`, [
-      ...found.flatMap(row => [row['topic'] as Buffer, count]),
-      count
-    ])
+    const next = await this.#database.rows(...this.#nextReady(found.map(({ topic }) => topic as Buffer), count))
     return [...Map.groupBy(next, row => String(row['topic']))].map(([topic, rows]) => [Buffer.from(topic), rows.length])
+  }
+
+  #nextReady (topics: readonly Buffer[], count: number, locking?: string): Sql {
+    return nextReady(this.#jobs, topics, count, topic => this.#pauses.isRunning(topic), locking)
   }
 
   /**
@@ -374,15 +379,15 @@ export class MySQLStorage implements JobStorage {
     token: string
   ): Promise<StoredJob[]> {
     const ids: number[] = []
-    for (const share of shares) {
+    const locking = 'FOR UPDATE SKIP LOCKED'
+    for (const [topic, count] of shares) {
       const rows = await session.rows(
-        `
-        SELECT id FROM ${this.#jobs} FORCE INDEX (in_order) WHERE topic = ? AND state = 'ready'
-        AND ${this.#pauses.isRunning(share[0])} ORDER BY sort_key, id LIMIT ? FOR UPDATE SKIP LOCKED
-      `,
-        share
+        `SELECT id, sort_key FROM ${this.#jobs} FORCE INDEX (in_order) WHERE topic = ? AND state = 'ready'
+        AND ${this.#pauses.isRunning(topic)} ORDER BY sort_key, id LIMIT ? ${locking}`,
+        [topic, count]
       )
-      ids.push(...rows.map(row => Number(row['id'])))
+      const hasPlaces = Number(rows[0]?.['sort_key']) < 0
+      ids.push(...idsOf(hasPlaces ? await session.rows(...this.#nextReady([topic], count, locking)) : rows))
     }
     if (ids.length === 0) return []
     // The ids from the index are only candidates. Lock the jobs themselves, and check that they are still ready.
@@ -400,11 +405,8 @@ export class MySQLStorage implements JobStorage {
       [Buffer.from(token), rows.map(row => Number(row['id']))]
     )
     for (const row of rows) this.#freedKeys.note(row)
-    const jobs = (await this.#views.withRunKeys(session, rows)).map(storedJob)
-    // The jobs are sorted here rather than in SQL, because MySQL would need sort memory for their bodies.
-    return jobs.map(job => ({ ...job, attempts: job.attempts + 1 })).sort((a, b) =>
-      a.priority - b.priority || a.id - b.id
-    )
+    const jobs = (await this.#views.withRelatives(session, rows.sort(inClaimOrder))).map(storedJob)
+    return jobs.map(job => ({ ...job, attempts: job.attempts + 1 }))
   }
 }
 recogniseCopies(MySQLStorage, 'MySQLStorage')

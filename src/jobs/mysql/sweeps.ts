@@ -3,6 +3,7 @@ import { idsOf, type Session } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import type { MySQLDebounces } from './debounces.ts'
 import type { MySQLFlows } from './flows.ts'
+import { readyKey } from './places.ts'
 import type { MySQLResults } from './results.ts'
 import type { MySQLSchedules } from './schedules.ts'
 import { type MySQLTables, now } from './tables.ts'
@@ -150,7 +151,8 @@ export class MySQLSweeps {
     const sql = `UPDATE ${tables.jobs} FORCE INDEX (PRIMARY) SET
       ${onExpiry('crashes', 'crashes + 1')}, progress = NULL, ${onExpiry('last_error', expiredHex)},
       ${onExpiry('stack', 'NULL')}, ${onExpiry('stack_bytes', 'NULL')},
-      state = 'ready', sort_key = priority, token = NULL WHERE id IN (?) AND ${isDue} AND ${condition}`
+      token = IF(state = 'reserved' OR debounce_key IS NULL, NULL, token), state = 'ready', sort_key = ${readyKey}
+      WHERE id IN (?) AND ${isDue} AND ${condition}`
     return (await session.run(sql, [ids])).affectedRows
   }
 

@@ -138,7 +138,7 @@ export class MySQLTables {
       attempts INT UNSIGNED NOT NULL DEFAULT 0,
       ttr_ms BIGINT NOT NULL,
       wait_ms BIGINT NOT NULL, -- how long the present delay or reservation is in all
-      token VARBINARY(200),
+      token VARBINARY(200), -- or the place of a debounced job that waits
       body LONGBLOB NOT NULL,
       body_rest LONGBLOB,
       ${Object.values(additions).flat().join(', ')},
@@ -167,7 +167,7 @@ export class MySQLTables {
         bytes INT NOT NULL,
         kept_until_ms BIGINT NOT NULL,
         expires_ms BIGINT, -- NULL while the job's flow needs it, and then kept_until_ms
-        released_ms BIGINT, -- since when expires_ms is set
+        released_ms BIGINT, -- since when expires_ms is set; negative once the result is evicted
         KEY by_expiry (expires_ms),
         KEY by_age (released_ms),
         KEY by_unique_id (unique_id, topic)`,

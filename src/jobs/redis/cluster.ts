@@ -39,19 +39,18 @@ export class RedisCluster {
     this.#seed = new URL(options.url).host
   }
 
-  /** Connects to the primaries. One that is down now is checked when it is back. */
+  /** Checks all nodes, and returns the primaries' links. One that is down now is checked when it is first used. */
   async open (): Promise<RedisLink[]> {
     await this.#ask(this.#seed, Infinity).catch((error: RingMQError) => {
       if (!replyOf(error).includes('cluster support disabled')) throw error
       throw new RingMQError('STORAGE_FAILED', `Redis at ${this.#seed} is not in a cluster: remove the option isCluster`)
     })
     const primaries = new Set(this.#owners)
-    for (const address of this.#addresses) if (!primaries.has(address)) this.#checkReplica(address).catch(() => {})
     const deadlineMs = systemClock.monotonicMs() + silenceMsOf(this.#options.timeoutMs)
     const links = await Promise.all(
-      this.#addresses.filter(address => primaries.has(address)).map(address => {
-        const opening = this.nodeAt(address).open()
-        return beforeDeadline(opening, deadlineMs, undefined).catch(error => {
+      this.#addresses.map(address => {
+        const opening = primaries.has(address) ? this.nodeAt(address).open() : this.#checkReplica(address)
+        return beforeDeadline<RedisLink | RedisLink[]>(opening, deadlineMs, undefined).catch(error => {
           if (error !== undefined && !isRetriable(error)) throw error
           return []
         })
@@ -126,10 +125,11 @@ export class RedisCluster {
     }
   }
 
-  /** A replica deletes nothing before it is promoted, so its policy is only worth a warning. */
-  async #checkReplica (address: string): Promise<void> {
-    const { eviction } = await this.#withLink(address, link => link.open().then(() => link))
-    if (eviction !== undefined) this.#options.warn(`after a failover, ${eviction.message}`)
+  /** A failover can promote a replica at any time. One that clients cannot use is ignored until then. */
+  async #checkReplica (address: string): Promise<[]> {
+    const eviction = await this.#withLink(address, link => link.open().then(() => link.eviction, () => undefined))
+    if (eviction !== undefined) throw eviction
+    return []
   }
 
   async #withLink<T> (address: string, use: (link: RedisLink) => Promise<T>): Promise<T> {

@@ -11,7 +11,7 @@ import { type LinkOptions, loadIORedis, type RedisClass } from './link.ts'
 import { RedisNode } from './node.ts'
 import { type Argument, closedError, type Commands, type Kind, replyOf, type Request } from './request.ts'
 
-export type RedisConnectionOptions = Omit<LinkOptions, 'Redis' | 'warn'>
+export type RedisConnectionOptions = Omit<LinkOptions, 'Redis'>
 
 /** The requests for one key that wait for their retry, oldest first. */
 interface Held {
@@ -29,6 +29,8 @@ export class RedisConnection {
   readonly timeoutMs: number
   /** The smallest `maxmemory` of the servers at the start, or Infinity. */
   memoryBytesMax = Infinity
+  /** The error for a server that could have lost jobs in a crash at the start. */
+  loss: RingMQError | undefined
   readonly #servers: RedisNode | RedisCluster
   readonly #held = new Map<string, Held>()
   #isClosed = false
@@ -36,12 +38,7 @@ export class RedisConnection {
   private constructor (given: RedisConnectionOptions, Redis: RedisClass) {
     this.isCluster = given.isCluster
     this.timeoutMs = given.timeoutMs
-    const warned = new Set<string>()
-    const warn = (message: string): void => {
-      if (!warned.has(message)) process.emitWarning(message, 'RingMQWarning')
-      warned.add(message)
-    }
-    const [options, onRefusal] = [{ ...given, Redis, warn }, this.#onRefusal.bind(this)]
+    const [options, onRefusal] = [{ ...given, Redis }, this.#onRefusal.bind(this)]
     this.#servers = given.isCluster
       ? new RedisCluster(options, { onRefusal, onRemoval: node => this.#onRemoval(node) })
       : new RedisNode(options, new URL(given.url).host, { onRefusal, onProblem: () => {} })
@@ -53,6 +50,7 @@ export class RedisConnection {
     try {
       const links = [await connection.#servers.open()].flat()
       connection.memoryBytesMax = Math.min(...links.map(link => link.memoryBytesMax || Infinity))
+      connection.loss = links.find(link => link.loss !== undefined)?.loss
     } catch (error) {
       connection.close()
       throw error

@@ -3,7 +3,7 @@
  * topic:
  *
  * ```
- *   :debounced              hash from a debounce id to its delayed, ready or reserved job
+ *   :debounced              hash from a debounce id to its unfinished job, unless that is blocked
  *   :successors             hash from a debounce id to the blocked job that waits for the reserved one
  *   :expiring               sorted set of the buried jobs with `keepFailed`, by the end of that period
  *   :stacks, :stackBytes    hash of stack traces by id, and their total size
@@ -20,7 +20,6 @@
  * | a buried job whose period has not begun | `tidy` starts it, because the job's `wait` is 0 |
  */
 import { jobBounds } from '../../protocol/domain/job-bounds.ts'
-import { resultsMax } from '../storage/bounds.ts'
 import { finishing } from './flows.ts'
 import { removing, script } from './lua.ts'
 
@@ -34,11 +33,11 @@ local function cancel (at, id, job)
   if job.keep then finish(at, id, job, 'cancelled', '', true) else remove(at, id, job) end
 end
 
--- Returns the id and the job that this hash has for a debounce id, unless the job has lost the debounce id.
+-- Returns the id and the job that this hash has for a debounce id, unless the job has finished.
 local function debouncedIn (at, key, name)
   local id = redis.call('HGET', key, name)
   local job = id and load(at, id)
-  if job and not job.outcome and job.state ~= 'buried' then return id, job end
+  if job and not job.outcome then return id, job end
   if id then redis.call('HDEL', key, name) end
 end
 
@@ -59,10 +58,14 @@ end
 
 -- Takes a new job, which is blocked. A request may arrive late, so the ids say which put is the newest.
 local function debounce (at, id, job)
-  local successorId, successor = debouncedIn(at, at.successors, job.debounce)
-  local newestId = successorId or debouncedIn(at, at.debounced, job.debounce)
-  if newestId and tonumber(newestId) > tonumber(id) then return cancel(at, id, job) end
-  if successor then cancel(at, successorId, successor) end
+  local oldId, old = debouncedIn(at, at.successors, job.debounce)
+  if not old then oldId, old = debouncedIn(at, at.debounced, job.debounce) end
+  if old and tonumber(oldId) > tonumber(id) then return cancel(at, id, job) end
+  if old and old.state ~= 'reserved' then
+    job.place = old.state ~= 'buried' and (old.place or tonumber(oldId)) or nil
+    save(at, id, job)
+    cancel(at, oldId, old)
+  end
   redis.call('HSET', at.successors, job.debounce, id)
   settle(at, job.debounce)
 end
@@ -101,6 +104,14 @@ if job.debounce then settle(own, job.debounce) end
 return 'cancelled'
 `),
 
+  /** Removes the finished job with the given id, unless its flow needs it. Returns 1 on success. */
+  forget: changing(`
+local id, job = ARGV[1], load(keys, ARGV[1])
+if isGone(own, id, job) or job.state ~= 'finished' then return 0 end
+evict(own, id, job)
+return 1
+`),
+
   /** Takes 1 to pause the topic, or 0 to resume it. */
   setPaused: script(
     'allow-oom',
@@ -108,12 +119,12 @@ return 'cancelled'
   ),
 
   /**
-   * Trims a topic's results and stack traces to the two given byte limits, and repairs the leftovers. Returns the count
-   * and the bytes of the results, the bytes of the stack traces, 1 if the topic has jobs or results, and 1 if there may
-   * be more to do.
+   * Takes byte limits for a topic's results and stack traces, and a limit for its finished jobs. Trims them, and repairs
+   * the leftovers. Returns the count and the bytes of the finished jobs, the bytes of the stack traces, 1 if the topic
+   * has jobs or results, and 1 if there may be more to do.
    */
   tidy: changing(`
-local _, hasMore = trim(${resultsMax}, tonumber(ARGV[1]))
+local _, hasMore = trim(tonumber(ARGV[3]), tonumber(ARGV[1]))
 hasMore = cancelExpired() or hasMore
 if redis.call('EXISTS', keys.jobs) == 0 then
   redis.call('UNLINK', own.debounced, own.successors, own.expiring, own.stacks, own.stackBytes)

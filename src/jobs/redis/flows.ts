@@ -5,7 +5,7 @@
  *   :blocked     sorted set of the jobs that wait for children, by the end of their delay
  *   :pinned      sorted set of the finished jobs that their flow still needs, by expiry
  *   :finished    sorted set of the other finished jobs, by expiry
- *   :aged        sorted set of the same jobs, by the time since which they can be evicted
+ *   :aged        sorted set of the same jobs, by the time since which they can be evicted; negative without a result
  *   :failed      set of the blocked jobs that have a buried descendant
  *   :children    hash from the id of an unfinished job to its children
  *   :totals      hash with the count and the bytes of the finished jobs; of a pinned job, only the result counts
@@ -20,6 +20,9 @@ import { sweepJobsMax } from '../storage/storage.ts'
 
 /** The memory that a finished job takes without its result. It counts towards the size limit for kept results. */
 export const finishedJobBytes = 400
+
+/** Moves a job that has lost its result before all others in `aged`, and keeps the order among such jobs. */
+const strippedShiftMs = -1e15
 
 /** The Lua functions that follow the references between the jobs of a flow. */
 export const referring = `
@@ -67,17 +70,27 @@ local function evict (at, id, job)
   remove(at, id, job)
 end
 
--- Removes expired results, and then the oldest until the rest fit. Returns whether they may fit, and whether there is
--- more to remove.
+local function dropResult (id, job)
+  redis.call('ZINCRBY', own.aged, ${strippedShiftMs}, id)
+  if job.bytes == 0 then return end
+  redis.call('HDEL', own.bodies, id)
+  account(own, 0, -job.bytes)
+  job.bytes, job.isDropped = 0, true
+  save(own, id, job)
+end
+
+-- Removes expired jobs, the oldest results beyond bytesMax, and then the oldest jobs beyond countMax, whose idempotency
+-- keys are lost with them. Returns whether the rest may fit, and whether there is more to remove.
 local function trim (countMax, bytesMax)
   for left = ${sweepJobsMax}, 0, -1 do
     local count, bytes = totals(own)
-    local fits = count <= countMax and bytes <= bytesMax
     local first = redis.call('ZRANGE', own.finished, 0, 0, 'WITHSCORES')
-    if not first[1] or (fits and tonumber(first[2]) > now) then return fits, false end
+    local expired = first[1] and tonumber(first[2]) <= now and first[1]
+    local whole = not expired and bytes > bytesMax and redis.call('ZRANGEBYSCORE', own.aged, 0, '+inf', 'LIMIT', 0, 1)[1]
+    local id = expired or whole or count > countMax and redis.call('ZRANGE', own.aged, 0, 0)[1]
+    if not id then return count <= countMax and bytes <= bytesMax, false end
     if left == 0 then return true, true end
-    local id = tonumber(first[2]) <= now and first[1] or redis.call('ZRANGE', own.aged, 0, 0)[1]
-    evict(own, id, load(own, id))
+    if whole then dropResult(id, load(own, id)) else evict(own, id, load(own, id)) end
   end
 end
 
@@ -201,7 +214,8 @@ end
 `
 
 export const flowScripts = {
-  putFlow: script('', putting, puttingFlow, 'return putFlow(1)'),
+  /** Returns what `putFlow` does, or 0 if the root's key has another value. */
+  putFlow: script('', putting, puttingFlow, 'return hasOtherValue(#ARGV - 7, ARGV[2]) and 0 or putFlow(1)'),
 
   /** Returns the statuses of jobs. Each argument is a job's id, followed by the key prefix of its topic. */
   statusesOf: script(

@@ -32,7 +32,7 @@ export interface LinkOptions {
   readonly isCluster: boolean
   readonly timeoutMs: number
   readonly minReplicas: number
-  readonly warn: (message: string) => void
+  readonly onConnectionFailed?: (error: RingMQError) => void
 }
 
 const versionMin = 7
@@ -47,6 +47,8 @@ export class RedisLink {
   memoryBytesMax = 0
   /** The error for puts, while the server may delete jobs. */
   eviction: RingMQError | undefined
+  /** The error for a server that forgets jobs in a crash, or that does not tell its settings. */
+  loss: RingMQError | undefined
   /** The time that a small request took when the link was new. */
   roundTripMs = 0
   readonly #options: LinkOptions
@@ -168,22 +170,28 @@ export class RedisLink {
 
   async #readSettings (): Promise<void> {
     const startMs = systemClock.monotonicMs()
-    const info = await Promise.all([this.#client.info('server'), this.#client.info('memory')]).catch(error => {
+    const sections = ['server', 'memory', 'persistence', 'replication']
+    const info = await Promise.all(sections.map(section => this.#client.info(section))).catch(error => {
       if (!/^(NOPERM|ERR unknown command)/.test(replyOf(failure(error)))) throw error
-      this.#options.warn(
-        'this user of Redis may not run INFO, so RingMQ cannot check that maxmemory-policy is noeviction, and does ' +
-          'not limit results to a share of maxmemory: allow it with +info'
-      )
     })
     this.roundTripMs ||= systemClock.monotonicMs() - startMs
-    if (info === undefined) return
-    const field = (name: string): string => new RegExp(`^${name}:(\\S+)`, 'm').exec(info.join('\n'))?.[1] ?? ''
     const unfit = (text: string): RingMQError => new RingMQError('STORAGE_FAILED', `Redis at ${this.#address} ${text}`)
+    const lossy = (text: string): RingMQError => unfit(`${text}, or give RedisStorage the option acceptJobLoss: true`)
+    if (info === undefined) {
+      this.loss = lossy('refuses INFO, which shows whether it can lose jobs: give its user the right +info')
+      return
+    }
+    const field = (name: string): string => new RegExp(`^${name}:(\\S+)`, 'm').exec(info.join('\n'))?.[1] ?? ''
     const [version, policy] = [field('redis_version'), field('maxmemory_policy')]
     if (field('redis_mode') === 'sentinel') throw unfit('is a Sentinel: use an address that leads to the primary')
     if (Number.parseInt(version) < versionMin) {
       throw unfit(`is too old: jobs need version ${versionMin}, not ${version}`)
     }
+    // A replica counts too, because the address may still lead to the former primary.
+    const hasCopy = field('aof_enabled') === '1' || Number(field('connected_slaves')) > 0 || field('role') === 'slave'
+    this.loss = hasCopy || this.#options.minReplicas > 0
+      ? undefined
+      : lossy('loses jobs when it crashes: set appendonly to yes, add a replica')
     this.memoryBytesMax = Number(field('maxmemory'))
     this.eviction = policy === 'noeviction'
       ? undefined

@@ -15,6 +15,9 @@
  * Ids are padded to 16 digits, because Redis sorts members with equal scores as text. A job is in exactly one of the
  * sorted sets, which is its state. Other features add states and keys (flows.ts, control.ts, schedule-scripts.ts).
  * Scripts derive those keys from the topic's key prefix (`base`), so that calls need not send them.
+ *
+ * A debounced job may have a `place`: the id of the job whose turn it has inherited. No score can put it between two ids
+ * of one priority, so it is stored just below its priority, in the order of places, and `firstReady` merges the two.
  */
 const keyNames = ['ready', 'delayed', 'reserved', 'buried', 'jobs', 'bodies', 'clock', 'unique']
 
@@ -62,6 +65,7 @@ local function move (at, id, job, state, wait, token)
   if job.state ~= state then job.progress = nil end
   job.state, job.wait, job.token = state, wait, token
   local score = state == 'ready' and job.priority or state == 'buried' and 0 or now + wait
+  if job.place and state == 'ready' then score = score - 0.5 + job.place / 2 ^ 40 end
   redis.call('ZADD', at[state], score, id)
   save(at, id, job)
   if clocked ~= at and now > tonumber(redis.call('GET', at.clock) or 0) then redis.call('SET', at.clock, now) end
@@ -89,8 +93,16 @@ end
 -- Returns the first five arguments of put.
 local function jobAt (i)
   local job = ARGV[i + 6] == '' and {} or cjson.decode(ARGV[i + 6])
-  job.priority, job.ttr = tonumber(ARGV[i + 2]), tonumber(ARGV[i + 4])
+  job.priority, job.ttr, job.mustMatch = tonumber(ARGV[i + 2]), tonumber(ARGV[i + 4]), nil
   return keysAt(ARGV[i + 1]), ARGV[i], job, ARGV[i + 5], tonumber(ARGV[i + 3])
+end
+
+-- Whether the job in the arguments must match the unfinished job that has its unique id, and does not.
+local function hasOtherValue (i, unique)
+  if ARGV[i + 6] == '' or not cjson.decode(ARGV[i + 6]).mustMatch then return false end
+  local at = keysAt(ARGV[i + 1])
+  local id = findUnique(unique, at)
+  return id and not load(at, id).outcome and redis.call('HGET', at.bodies, id) ~= ARGV[i + 5]
 end
 
 local function put (at, id, job, body, delay, unique)

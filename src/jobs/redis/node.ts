@@ -8,6 +8,8 @@ import { systemClock } from '../../base/clock.ts'
 import { retryDelayMs, silenceMsMax, silenceMsOf, startDeadline } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { sleep, startTimer } from '../../client/timers.ts'
+import { warnOnce } from '../../client/warnings.ts'
+import { connectionFailure } from '../storage/connection-problems.ts'
 import { endedError, type LinkOptions, RedisLink } from './link.ts'
 import { failure, refusals, replyOf, type Request } from './request.ts'
 
@@ -150,7 +152,7 @@ export class RedisNode {
       this.#cancelReconnect = undefined
       if (this.requests.size === 0) return
       if (this.problem !== undefined) this.#events.onProblem()
-      this.#connect().then(({ eviction }) => eviction && this.#options.warn(eviction.message), () => {})
+      this.#connect().then(({ eviction }) => eviction && warnOnce(eviction.message), () => {})
     })
   }
 
@@ -165,9 +167,13 @@ export class RedisNode {
       link.ended.catch(error => this.#drop(link, error))
       if (oldest?.isServing === true) await this.#awaitUpload(oldest, link)
     } catch (error) {
-      if (this.#links.has(link)) this.#handBack()
-      this.#drop(link, link.failure(error))
-      throw link.failure(error)
+      const [problem, isCurrent] = [link.failure(error), this.#links.has(link)]
+      if (isCurrent) this.#handBack()
+      this.#drop(link, problem)
+      if (isCurrent && this.#parent === undefined && problem.code === 'UNAVAILABLE') {
+        this.#options.onConnectionFailed?.(connectionFailure(this.address, problem))
+      }
+      throw problem
     }
     if (!this.#links.has(link)) return link
     this.#triedMs = systemClock.monotonicMs()

@@ -62,6 +62,11 @@ export class RedisRegistry {
     this.#ids = `${prefix}:ids`
   }
 
+  /** Whether a job has ever been put. */
+  async hasIds (): Promise<boolean> {
+    return await this.#connection.run('read', this.#ids, client => client.exists(this.#ids)) === 1
+  }
+
   /** Returns ids for new jobs of these topics, and registers the topics in the same round trip. */
   async newIds (count: number, topics: readonly string[]): Promise<number[]> {
     const draw = (lua: string, keys: readonly string[], more: readonly string[]): Promise<unknown> =>

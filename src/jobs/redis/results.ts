@@ -10,6 +10,7 @@ import { systemClock } from '../../base/clock.ts'
 import { BoundedMap } from '../../base/collections/bounded.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { resultsBytesMax, resultsMax, stacksBytesMax } from '../storage/bounds.ts'
+import { finishedJobBytes } from './flows.ts'
 import { type RedisTopics, textOf } from './topics.ts'
 import type { StatusState, StoredChild, StoredStatus } from '../storage/storage-features.ts'
 
@@ -34,6 +35,7 @@ type StatusWords = readonly [state: Buffer, result: Buffer, isDropped: number, e
 export class RedisResults {
   readonly bytesMax: number
   readonly stacksBytesMax: number
+  readonly #countMax: number
   readonly #topics: RedisTopics
   /** The topics of pending jobs that this program has put or polled, so that it need not search all topics. */
   readonly #knownTopics = new BoundedMap<number, string>(knownTopicsMax)
@@ -45,11 +47,12 @@ export class RedisResults {
   constructor (topics: RedisTopics, memoryBytesMax: number) {
     this.#topics = topics
     this.bytesMax = Math.min(resultsBytesMax, Math.floor(memoryBytesMax * memoryShare) || Infinity)
+    this.#countMax = Math.min(resultsMax, this.bytesMax / finishedJobBytes)
     this.stacksBytesMax = stacksBytesMax(memoryBytesMax)
   }
 
-  /** @throws RingMQError  STORAGE_FAILED if a newer version has stored the jobs */
-  async readVersion (): Promise<void> {
+  /** Returns whether one is stored. @throws RingMQError  STORAGE_FAILED if a newer version has stored the jobs */
+  async readVersion (): Promise<boolean> {
     const found = Number(await this.#topics.request('read', this.#versionKey, (client, key) => client.get(key)))
     if (found > version) {
       throw new RingMQError(
@@ -57,7 +60,7 @@ export class RedisResults {
         `the jobs of ${this.#topics.prefix} were stored by a newer version of this library`
       )
     }
-    this.#isUpgraded ||= found === version
+    return (this.#isUpgraded ||= found === version)
   }
 
   /** Writes the schema version. Call it before storing a flow, a schedule, or a job with `keep` or a debounce id. */
@@ -132,10 +135,14 @@ export class RedisResults {
     const sizes = new Map<string, Tidied>()
     for (const topic of await registry.list()) sizes.set(topic, await this.#tidy(topic))
     const total = (index: 0 | 1 | 2): number => sizes.values().reduce((sum, size) => sum + size[index], 0)
-    const resultsFactor = Math.min(resultsMax / total(0), this.bytesMax / total(1))
+    // The jobs themselves get their share of the budget first, so that no result costs another topic its keys.
+    const [countFactor, jobsBytes] = [this.#countMax / total(0), total(0) * finishedJobBytes]
+    const resultsFactor = Math.max(0, this.bytesMax - jobsBytes) / (total(1) - jobsBytes)
     const stacksFactor = this.stacksBytesMax / total(2)
-    for (const [topic, [, bytes, stackBytes]] of sizes) {
-      if (resultsFactor < 1) await this.#tidy(topic, { bytesMax: Math.floor(bytes * resultsFactor) })
+    for (const [topic, [count, bytes, stackBytes]] of sizes) {
+      const bytesMax = bytes * resultsFactor + count * finishedJobBytes * (1 - resultsFactor)
+      if (resultsFactor < 1) await this.#tidy(topic, { bytesMax })
+      if (countFactor < 1) await this.#tidy(topic, { countMax: count * countFactor })
       if (stacksFactor < 1) await this.#tidy(topic, { stacksBytesMax: Math.floor(stackBytes * stacksFactor) })
     }
     await registry.prune(async topic => (await this.#tidy(topic))[3] === 1)
@@ -144,10 +151,10 @@ export class RedisResults {
 
   async #tidy (
     topic: string,
-    { bytesMax = this.bytesMax, stacksBytesMax = this.stacksBytesMax } = {}
+    { bytesMax = this.bytesMax, stacksBytesMax = this.stacksBytesMax, countMax = this.#countMax } = {}
   ): Promise<Tidied> {
     for (let steps = 1;; steps++) {
-      const tidied = await this.#topics.run('tidy', topic, [bytesMax, stacksBytesMax]) as Tidied
+      const tidied = await this.#topics.run('tidy', topic, [bytesMax, stacksBytesMax, countMax]) as Tidied
       if (tidied[4] === 0 || steps === tidyStepsMax) return tidied
     }
   }

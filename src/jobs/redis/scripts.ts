@@ -25,25 +25,26 @@ end
 /** The Lua expressions for a job's fields, in the order that `storedJob` parses. A missing string is sent as 0. */
 const storedWords = `id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id),
   (job.parent or (job.keep or 0) > 0) and 1 or 0, job.isRun and job.unique or job.runKey or 0, job.trace or 0,
-  job.postponements or 0`
+  job.postponements or 0, (job.unique or job.debounce or job.parent or job.error) and
+    { job.unique or '', job.debounce or '', (job.parent or ''):sub(1, 16), job.error or '' } or 0`
 
 const seeing = `
--- Returns what seenJob reads for the unfinished jobs among these, and the ids beyond the limit on their bodies.
-local function see (ids, bytesLeft)
+-- Returns what seenJob reads for these jobs, and the ids beyond the limit on their bodies. It leaves out finished jobs,
+-- unless 'ends' contains their outcome.
+local function see (ids, bytesLeft, ends)
   local found, rest = {}, {}
   for _, id in ipairs(ids) do
     local job = bytesLeft > 0 and load(keys, id)
+    local score = job and tonumber(redis.call('ZSCORE', base .. job.state, id))
     if bytesLeft <= 0 then
       rest[#rest + 1] = id
-    elseif job and not job.outcome then
-      local isTimed = job.state == 'delayed' or job.state == 'reserved'
-      local left = isTimed and math.max(0, redis.call('ZSCORE', keys[job.state], id) - now) or 0
+    elseif job and (not job.outcome or ends:find(job.outcome) and (job.state == 'pinned' or score > now)) then
       local stack = job.stackOf and job.stackOf == job.error and redis.call('HGET', base .. 'stacks', id)
       found[#found + 1] = {
-        ${storedWords}, job.state, left, job.error or '', stack or '', (job.parent or ''):sub(1, 16),
-        job.debounce or ''
+        ${storedWords}, job.outcome or job.state, job.outcome and score - job.keep or score, now, stack or '',
+        job.progress or '', job.buried or 0, job.isDropped and 1 or 0
       }
-      bytesLeft = bytesLeft - #found[#found][6]
+      bytesLeft = bytesLeft - #(found[#found][6] or '')
     end
   end
   return found, rest
@@ -67,14 +68,42 @@ return found
 `
 )
 
+const ordering = `
+-- Returns the id, the priority and the place of the next ready jobs, in the order in which claims take them.
+local function firstReady (count)
+  local head, found, isMixed, plain = redis.call('ZRANGE', keys.ready, 0, count - 1, 'WITHSCORES'), {}, false, 0
+  for i = 1, #head, 2 do
+    local id, score = head[i], tonumber(head[i + 1])
+    found[#found + 1] = { id, math.ceil(score), score % 1 > 0 and load(keys, id).place or tonumber(id) }
+    isMixed = isMixed or score % 1 > 0
+  end
+  if not isMixed then return found end
+  -- Of the last priority, the jobs with a place may have hidden earlier ones without.
+  local last = found[#found][2]
+  for i = 2, #head, 2 do if tonumber(head[i]) == last then plain = plain + 1 end end
+  for _, id in ipairs(redis.call('ZRANGEBYSCORE', keys.ready, last, last, 'LIMIT', plain, count)) do
+    found[#found + 1] = { id, last, tonumber(id) }
+  end
+  table.sort(found, function (a, b) return a[2] < b[2] or a[2] == b[2] and a[3] < b[3] end)
+  for i = #found, count + 1, -1 do found[i] = nil end
+  return found
+end
+`
+
 const unlessPaused = "if redis.call('EXISTS', base .. 'paused') == 1 then return {} end"
 
 export const scripts = {
-  /** Stores jobs and returns their ids. Each job takes the arguments from `jobWords` and an idempotency key or ''. */
+  /**
+   * Stores jobs and returns their ids. Each job takes the arguments from `jobWords` and an idempotency key or ''. If
+   * a key has another value, it stores nothing, and returns the index of that job.
+   */
   put: script(
     '',
     putting,
     `
+for i = 1, #ARGV, 8 do
+  if ARGV[i + 7] ~= '' and hasOtherValue(i, ARGV[i + 7]) then return (i - 1) / 8 end
+end
 local ids = {}
 for i = 1, #ARGV, 8 do
   local at, id, job, body, delay = jobAt(i)
@@ -93,21 +122,21 @@ return ids
 `
   ),
 
-  /** Takes a count. Returns the ids and priorities of that many next ready jobs, without reserving them. */
-  nextReady: script('no-writes', unlessPaused, "return redis.call('ZRANGE', keys.ready, 0, ARGV[1] - 1, 'WITHSCORES')"),
+  /** Takes a count. Returns what `firstReady` does, without reserving the jobs. */
+  nextReady: script('no-writes', unlessPaused, ordering, 'return firstReady(ARGV[1])'),
 
   /** Takes a count and a token. Reserves up to that many ready jobs with the token, and returns them. */
   claim: script(
     'allow-oom',
     unlessPaused,
+    ordering,
     `
 local found = {}
-for i, id in ipairs(redis.call('ZRANGE', keys.ready, 0, ARGV[1] - 1)) do
-  local job = load(keys, id)
+for i, ready in ipairs(firstReady(ARGV[1])) do
+  local id, job = ready[1], load(keys, ready[1])
   job.attempts = job.attempts + 1
   move(keys, id, job, 'reserved', job.ttr, ARGV[2])
-  -- The last word is the key that the job's end frees. The end of a child may free that of its flow.
-  found[i] = { ${storedWords}, job.parent and 0 or job.unique or '' }
+  found[i] = { ${storedWords} }
 end
 return found
 `
@@ -162,7 +191,8 @@ end
 ${finishing}
 if state == 'deleted' and (token ~= '' or ARGV[7] == '1') then
   local given = ARGV[5] or ''
-  local result = trim(${resultsMax - 1}, ARGV[4] - ${finishedJobBytes} - #given) and given or ''
+  local room = ARGV[4] - ${finishedJobBytes} - #given
+  local result = trim(math.min(${resultsMax - 1}, room / ${finishedJobBytes}), room) and given or ''
   job.isDropped = ARGV[6] == '1' or result ~= given or nil
   finish(own, id, job, 'done', result)
 elseif state == 'deleted' or isOrphan(job) then
@@ -258,34 +288,36 @@ return tick and (next < 0 or tick - now < next) and tick - now or next
   ),
 
   /** Takes an id. Returns a list with the job, or an empty one. */
-  see: script('no-writes', seeing, 'return (see(ARGV, math.huge))'),
+  see: script('no-writes', seeing, "return (see(ARGV, math.huge, 'done failed cancelled'))"),
 
-  /** Takes a state and a count, and returns that many of the first jobs in the state; for `failed`, random ones. */
+  /** Takes a state and a count, and returns that many of the first jobs in the state. */
   seeFirst: script(
     'no-writes',
     seeing,
+    ordering,
     `
-local key = base .. ARGV[1]
-local ids = ARGV[1] == 'failed' and redis.call('SRANDMEMBER', key, ARGV[2]) or redis.call('ZRANGE', key, 0, ARGV[2] - 1)
-return (see(ids, math.huge))
+local ids = ARGV[1] == 'ready' and firstReady(ARGV[2]) or redis.call('ZRANGE', base .. ARGV[1], 0, ARGV[2] - 1)
+for i, ready in ipairs(ARGV[1] == 'ready' and ids or {}) do ids[i] = ready[1] end
+return (see(ids, math.huge, ''))
 `
   ),
 
   /**
-   * Reads the next page of a topic's jobs. Returns an `HSCAN` cursor, the ids of the jobs that did not fit into the
-   * page, and the page. Pass that cursor and those ids to the next call.
+   * Reads the next page of the jobs in one of a topic's keys. Takes the key's name, the outcomes of the finished jobs to
+   * include, a cursor and ids. Returns the next cursor, the ids of the jobs that did not fit, and the page.
    */
   seeNext: script(
     'no-writes',
     seeing,
     `
-local cursor, ids = table.remove(ARGV, 1), ARGV
+local name, ends, cursor, ids = table.remove(ARGV, 1), table.remove(ARGV, 1), table.remove(ARGV, 1), ARGV
 if #ids == 0 then
-  local page = redis.call('HSCAN', keys.jobs, cursor, 'COUNT', ${searchBounds.stepJobsMax})
+  local scan = name == 'jobs' and 'HSCAN' or name == 'failed' and 'SSCAN' or 'ZSCAN'
+  local page = redis.call(scan, base .. name, cursor, 'COUNT', ${searchBounds.stepJobsMax})
   cursor = page[1]
-  for i = 1, #page[2], 2 do ids[#ids + 1] = page[2][i] end
+  for i = 1, #page[2], scan == 'SSCAN' and 1 or 2 do ids[#ids + 1] = page[2][i] end
 end
-local found, rest = see(ids, ${searchBounds.stepBytesMax})
+local found, rest = see(ids, ${searchBounds.stepBytesMax}, ends)
 return { cursor, rest, found }
 `
   ),

@@ -3,18 +3,19 @@ import { tickOfRunKey } from '../../protocol/domain/schedules/timing.ts'
 import type { Argument } from './request.ts'
 import { type RedisTopics, textOf } from './topics.ts'
 import type { ChildFailurePolicy, NewFlowJob } from '../storage/storage-features.ts'
-import { type JobState, type NewJob, type JobInfo, seenState, type StoredJob } from '../storage/storage.ts'
+import { type JobState, type NewJob, seenState, type StoredJob, type StoredRecord } from '../storage/storage.ts'
 
 /** Encodes a new job as script arguments, in the order in which the Lua function `jobAt` reads them. */
 export function jobWords (topics: RedisTopics, job: NewJob, id: number): Argument[] {
-  const { topic, priority, delayMs, ttrMs, body, keepMs, keepFailedMs, debounceId, trace } = job
+  const { topic, priority, delayMs, ttrMs, body, keepMs, keepFailedMs, debounceId, trace, mustMatch } = job
   // In the stored form, a debounced job always has `keep`.
   // Strings are made well-formed, because Lua's JSON parser rejects half of a surrogate pair.
-  const options = (keepMs ?? keepFailedMs ?? debounceId ?? trace) === undefined ? '' : JSON.stringify({
+  const options = (keepMs ?? keepFailedMs ?? debounceId ?? trace ?? mustMatch) === undefined ? '' : JSON.stringify({
     keep: keepMs ?? (debounceId === undefined ? undefined : 0),
     keepFailed: keepFailedMs,
     debounce: debounceId?.toWellFormed(),
-    trace: trace?.toWellFormed()
+    trace: trace?.toWellFormed(),
+    mustMatch
   })
   return [textOf(id), topics.baseOf(topic), priority, delayMs, ttrMs, body, options]
 }
@@ -33,7 +34,7 @@ export const flowWords = (
 
 export const storedJob = (
   topic: string,
-  [id, priority, ttrMs, attempts, crashes, body, keepsResult, runKey, trace, postponements]: readonly unknown[]
+  [id, priority, ttrMs, attempts, crashes, body, keepsResult, runKey, trace, postponements, details]: readonly unknown[]
 ): StoredJob => ({
   id: Number(id),
   topic,
@@ -45,18 +46,35 @@ export const storedJob = (
   ...Number(postponements) > 0 && { postponements: Number(postponements) },
   ...keepsResult === 1 && { keepsResult: true },
   ...runKey !== 0 && { schedule: tickOfRunKey(String(runKey)) },
-  ...trace !== 0 && { trace: String(trace) }
+  ...trace !== 0 && { trace: String(trace) },
+  ...details !== 0 && detailsOf((details as Buffer[]).map(String))
 })
 
-export function seenJob (topic: string, words: readonly unknown[]): JobInfo {
-  const [state, remainingMs, lastError, stack, parent, debounceId] = words.slice(10).map(String)
+const detailsOf = ([idempotencyKey, debounceId, parent, lastError]: readonly string[]): Partial<StoredJob> => ({
+  ...idempotencyKey !== '' && { idempotencyKey },
+  ...debounceId !== '' && { debounceId },
+  ...parent !== '' && { parent: Number(parent) },
+  ...lastError !== '' && { lastError }
+})
+
+export function seenJob (topic: string, words: readonly unknown[]): StoredRecord {
+  type Words = [state: Buffer, timeMs: number, nowMs: number, stack: Buffer, progress: Buffer, ...counts: number[]]
+  const [name, timeMs, nowMs, stack, progress, buried, isDropped] = words.slice(11) as Words
+  const [state, job] = [String(name), storedJob(topic, words)]
+  if (state === 'done' || state === 'failed' || state === 'cancelled') {
+    // The result has replaced the body.
+    const { body: result, ...rest } = job
+    const dropping = isDropped === 1 && { isResultDropped: true }
+    return { ...rest, state, endMs: timeMs, ...result !== null && { result }, ...dropping }
+  }
+  const remainingMs = state === 'delayed' || state === 'reserved' ? Math.max(0, timeMs - nowMs) : 0
   return {
-    ...storedJob(topic, words),
+    ...job,
     ...seenState(state as JobState | 'blocked'),
-    remainingMs: Number(remainingMs),
-    ...lastError !== '' && { lastError },
-    ...stack !== '' && { stack },
-    ...state === 'buried' && debounceId !== '' && { wasDebounced: true },
-    ...parent !== '' && { parent: Number(parent) }
+    remainingMs,
+    ...buried! > 0 && { isFailed: true },
+    ...state === 'delayed' && { dueMs: timeMs },
+    ...remainingMs > 0 && progress.length > 0 && { progress },
+    ...stack.length > 0 && { stack: String(stack) }
   }
 }

@@ -1,4 +1,9 @@
 /** Helpers that the Redis and MySQL connections share. */
+import { RingMQError } from '../../client/errors/error.ts'
+
+/** Returns the error for `onConnectionFailed`. */
+export const connectionFailure = (address: string, { message, cause }: RingMQError): RingMQError =>
+  new RingMQError('UNAVAILABLE', `cannot connect to ${address} (${message})`, { canRetry: true, cause })
 
 /** Whether TLS has rejected the server's certificate. A retry does not help. */
 export const isCertificateProblem = (error: unknown): boolean => /certificate/i.test((error as Error).message)

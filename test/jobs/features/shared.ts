@@ -8,7 +8,18 @@ import fc from '../../support/properties.ts'
 import { until } from '../../support/until.ts'
 import { newJob } from '../kit.ts'
 import { VirtualClock } from '../virtual-clock.ts'
-import { deleted, end, type FeatureSubject, type FullStorage, hourMs, kicked, resultOf, take } from './kit.ts'
+import {
+  bodiesOf,
+  bodyOf,
+  deleted,
+  end,
+  type FeatureSubject,
+  type FullStorage,
+  hourMs,
+  kicked,
+  resultOf,
+  take
+} from './kit.ts'
 
 export interface SharedSubject extends FeatureSubject {
   /** Counts what the server still holds of jobs, results and flows. */
@@ -23,6 +34,32 @@ const treeOn = (topics: readonly string[]): NewFlowJob[] =>
 
 /** @param topics  the topics that one flow may span */
 export function sharedFeatures (t: Test, start: (t: Test) => Promise<SharedSubject>, topics: readonly string[]): void {
+  t.test('jobs with and without an inherited place are claimed in one order, at any priority', async t => {
+    const subject = await start(t)
+    const storage = await subject.connect() as FullStorage
+    const priorities = [0, 1024, 2 ** 32 - 1]
+    const put = async (name: string, priority: number, delayMs = 0): Promise<void> => {
+      const body = `${priority} ${name}`
+      await storage.put([newJob('a', { ...bodyOf(body), priority, delayMs, ...name < 'a' && { debounceId: body } })])
+    }
+    for (const claimed of [['a'], ['a', 'empty']]) {
+      for (const priority of priorities.toReversed()) {
+        for (const name of 'aBCdeF') await put(name, priority)
+        for (const name of 'FCBB') await put(name, priority, name === 'C' ? hourMs : 0)
+      }
+      await subject.advance(hourMs)
+      await storage.sweep(['a'])
+      const expected = priorities.flatMap(priority => [...'aBCdeF'].map(name => `${priority} ${name}`))
+      t.same(bodiesOf(await storage.first('a', 'ready', 10)), expected.slice(0, 10))
+      const jobs = []
+      for (const count of [1, 1, 2, 3, 1, 2, 2, 6]) jobs.push(...await take(storage, claimed, count))
+      // A claim for several topics sorts the jobs that it has chosen by id.
+      const names = (bodies: string[]): string[] => claimed.length === 1 ? bodies : bodies.slice(0, 7).sort()
+      t.same(names(bodiesOf(jobs)), names(expected))
+      for (const job of jobs) await end(storage, job, deleted)
+    }
+  })
+
   t.test('random calls on a flow have the same effects as in memory', async t => {
     const subject = await start(t)
     const storage = await subject.connect() as FullStorage
@@ -104,7 +141,7 @@ export function sharedFeatures (t: Test, start: (t: Test) => Promise<SharedSubje
     const last = await put(storages[0]!, names)
     const jobs = await take(storages[0]!, 'a', 9)
     for (const job of jobs) await end(storages[0]!, job, resultOf(''))
-    t.same([overlaps, jobs.map(({ id }) => id), await subject.leftovers()], [0, last, 0])
+    t.same([overlaps, jobs.map(({ id }) => id).sort((a, b) => a - b), await subject.leftovers()], [0, last, 0])
   })
 
   t.test('a search of large jobs takes several steps, and finds each', async t => {

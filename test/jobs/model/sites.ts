@@ -83,6 +83,8 @@ const redis: Start = async (scope, { RedisStorage }) => {
     storage: async access => {
       const target = { host: '127.0.0.1', port: server.port }
       const url = access.link === undefined ? server.url : `redis://${await proxied(access, target)}`
+      // A prefix in use needs no `acceptJobLoss`, which the libraries of earlier commits would refuse.
+      await server.call('SETNX', `${access.name}:ids`, '0')
       return new RedisStorage({ url, prefix: access.name, timeout })
     },
     // The limit lies so close to the use that calls cross it halfway.

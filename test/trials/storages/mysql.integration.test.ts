@@ -1,6 +1,7 @@
 /** MySQL 8 with a user that was created in the default way. `FAULT_ROUNDS` repeats the restarts. */
+import dns from 'node:dns'
 import t from 'tap'
-import { JobQueue, MySQLStorage } from '../../../src/jobs/index.ts'
+import { JobQueue, MySQLStorage, type MySQLStorageOptions } from '../../../src/jobs/index.ts'
 import { Detour, MySQLServer, withoutMySQL8 } from '../../jobs/mysql-server.ts'
 import { everyCall, Load } from './load.ts'
 
@@ -16,7 +17,7 @@ t.test('MySQL 8', { skip: withoutMySQL8 ?? false }, async t => {
     const strict = `${url}?allowPublicKeyRetrieval=false`
     await t.rejects(new MySQLStorage({ url: strict }).open(), {
       code: 'STORAGE_FAILED',
-      message: /option ssl, add serverPublicKey to the URL, or remove allowPublicKeyRetrieval=false/
+      message: /option ssl, add serverPublicKey to the URL, or add allowPublicKeyRetrieval=true/
     })
     const [key] = await server.database.rows("SHOW STATUS LIKE 'Caching_sha2_password_rsa_public_key'")
     const pinned = `${strict}&serverPublicKey=${encodeURIComponent(String(key!['Value']))}`
@@ -25,6 +26,21 @@ t.test('MySQL 8', { skip: withoutMySQL8 ?? false }, async t => {
       t.equal(await queue.empty('a'), 0)
       await server.database.run('FLUSH PRIVILEGES')
     }
+  })
+
+  t.test("another machine's key is fetched only on request, and a remembered login does not hide that", async t => {
+    const { lookup } = dns
+    t.capture(dns, 'lookup', (_host: string, ...rest: unknown[]) => Reflect.apply(lookup, dns, ['127.0.0.1', ...rest]))
+    const remote = url.replace('127.0.0.1', 'database.test')
+    const open = async (options: MySQLStorageOptions): Promise<void> => {
+      await (await new JobQueue({ storage: new MySQLStorage(options) }).start()).close()
+    }
+    const refusal = { code: 'STORAGE_FAILED', message: /option ssl, add serverPublicKey to the URL/ }
+    await t.rejects(open({ url: remote }), refusal)
+    await t.resolves(open({ url: `${remote}?allowPublicKeyRetrieval=true` }))
+    await t.rejects(open({ url: remote }), refusal, 'although the server now needs no key')
+    await t.resolves(open({ url: remote, ssl: { rejectUnauthorized: false } }))
+    await t.resolves(open({ url: remote.replace('shop:password', 'root') }), 'a user without a password needs no key')
   })
 
   t.test('every kind of call returns its result although the response to its commit is lost', async t => {

@@ -134,22 +134,30 @@ t.test('a cluster with one replica', { skip }, async t => {
     replica.server.goOn()
   })
 
-  t.test('each primary is checked at the start', async t => {
-    for (const member of [first, second, third]) {
+  t.test('each node is checked at the start', async t => {
+    // A node lists a replica only after gossip has said that it is up and has replicated something.
+    await until(async () => (await first.client.cluster('SLOTS')).flat(2).includes(replica.server.port))
+    for (const member of cluster.members) {
       await setPolicy(member, 'allkeys-lru')
       await t.rejects(open(t, cluster.url), evicts(member))
       await setPolicy(member, 'noeviction')
     }
   })
 
+  t.test('a new prefix needs an append-only file or a replica on each primary', async t => {
+    await first.client.config('SET', 'appendonly', 'no')
+    await t.resolves(open(t, cluster.url, { prefix: 'new' }))
+    await third.client.config('SET', 'appendonly', 'no')
+    await t.rejects(open(t, cluster.url, { prefix: 'new' }), {
+      code: 'STORAGE_FAILED',
+      message: `Redis at 127.0.0.1:${third.server.port} loses jobs when it crashes`
+    })
+  })
+
   t.test('a promoted replica and a new node take no jobs while they may evict them, but hand them out', async t => {
-    const warnings = t.capture(process, 'emitWarning', () => {})
-    await setPolicy(replica, 'allkeys-lru')
-    // A node lists a replica only after gossip has said that it is up and has replicated something.
-    await until(async () => (await first.client.cluster('SLOTS')).flat(2).includes(replica.server.port))
+    t.capture(process, 'emitWarning', () => {})
     const queue = await open(t, cluster.url)
-    await until(() => warnings.calls.length > 0)
-    t.match(warnings(), [{ args: [`after a failover, ${evicts(replica).message}`, 'RingMQWarning'] }])
+    await setPolicy(replica, 'allkeys-lru')
     const added = await cluster.add()
     await setPolicy(added, 'volatile-ttl')
     await cluster.settle()
@@ -164,14 +172,13 @@ t.test('a cluster with one replica', { skip }, async t => {
     }
   })
 
-  t.test('the commands that the manual lists are enough, and INFO is optional', async t => {
+  t.test('the commands that the manual lists are enough, and a prefix in use needs no INFO', async t => {
     const page = await readFile(new URL('../../../docs/reference/jobs.md', import.meta.url), 'utf8')
     const [user, ...rules] = /ACL SETUSER ([^`]+)/.exec(page)![1]!.split(/[\s\\']+/).filter(word => word !== '')
-    const warnings = t.capture(process, 'emitWarning', () => {})
     for (const more of [[], ['-info']]) {
       for (const { client } of cluster.members) await client.call('ACL', 'SETUSER', user!, ...rules, ...more)
       await everyCall(await open(t, cluster.url.replace('//', `//${user}:PASSWORD@`)), 'limited')
-      t.same(warnings().map(({ args }) => /may not run INFO/.test(String(args[0]))), more.map(() => true))
+      t.pass(more.join())
     }
   })
 })
