@@ -102,6 +102,17 @@ export function requireMoment (name: string, moment: PointInTime): number {
 }
 
 /** @throws RingMQError  INVALID_ARGUMENT */
+export function requireTopic (topic: unknown): void {
+  const problem = topicProblem(topic)
+  if (problem !== undefined) throw problem
+}
+
+/** @throws RingMQError  INVALID_ARGUMENT */
+export function requireGroup (group: unknown): void {
+  if (typeof group !== 'string' || group === '') throw invalidArgument('group', group, 'the name of a group')
+}
+
+/** @throws RingMQError  INVALID_ARGUMENT */
 export function requireTopics (topics: unknown): void {
   if (
     !Array.isArray(topics) || topics.length === 0 || topics.some(topic => typeof topic !== 'string' || topic === '')

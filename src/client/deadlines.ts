@@ -134,3 +134,12 @@ export async function retrying<T> (
     await sleep(retryDelayMs(failures, deadlineMs))
   }
 }
+
+/** Like {@link retrying} with the client's timeout, for a single step that changes nothing. */
+export async function lookUp<T> (
+  client: { readonly timeoutMs: number },
+  step: () => Promise<T>,
+  canRetry?: (error: unknown) => boolean
+): Promise<T> {
+  return await retrying(client.timeoutMs, async inTime => await inTime(step()), canRetry)
+}

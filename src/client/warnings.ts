@@ -5,13 +5,8 @@ const warningsMax = 100
 /** The keys of the warnings so far. Tests clear it. */
 export const warned = new Set<string>()
 
-/**
- * Whether {@link warnOnce} would emit a warning for this key. Callers use it to avoid building the text per message.
- */
-export const isNewWarning = (key: string): boolean => warned.size < warningsMax && !warned.has(key)
-
 export function warnOnce (text: string, key = text): void {
-  if (!isNewWarning(key)) return
+  if (warned.size >= warningsMax || warned.has(key)) return
   warned.add(key)
   warn(text)
 }

@@ -9,22 +9,22 @@ import { groupChangeWarnings, topicChangeWarnings } from './settings-without-eff
 import { withoutUnit } from '../../config/topic-config.ts'
 import {
   fromMap,
-  optionsProblem,
+  requireGroup,
   requireKnownOptions,
   requireObject,
   requirePositionFields,
-  topicProblem
+  requireTopic
 } from '../arguments.ts'
 import type { Cluster, CreatedTopic, PartitionInfo, TopicInfo } from '../cluster/cluster.ts'
 import { requireWhole } from '../consumer/consumer-options.ts'
 import { BrokerError, ignoreDenial, withLaterRetry } from '../errors/broker-error.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
-import { isRetriable, retrying } from '../deadlines.ts'
+import { isRetriable, lookUp, retrying } from '../deadlines.ts'
 import { refuseUnit } from '../durations.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { Acl, AclFilter } from './acls.ts'
 import type { BlockedKey } from './blocked-keys.ts'
-import type { Group, GroupOffset, GroupSummary, OffsetExpiry } from './group-admin.ts'
+import type { Group, GroupAdmin, GroupOffset, GroupSummary, OffsetExpiry } from './group-admin.ts'
 import type { OffsetChange, ResetOffsetsOptions } from './group-reset.ts'
 import type { RetryInfo } from './group-retries.ts'
 import { requirePartitions, startOf } from '../reader/reader.ts'
@@ -322,9 +322,7 @@ export class Admin {
 
   /** Returns all consumer groups and share groups of the cluster, sorted by name. */
   async listGroups (): Promise<GroupSummary[]> {
-    return await this.#read(async ({ router }) =>
-      await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).list()
-    )
+    return await this.#read(async client => await (await groupsOf(client)).list())
   }
 
   /**
@@ -333,8 +331,8 @@ export class Admin {
    * @example const { members, offsets } = await admin.getGroupInfo('mails') ?? {}
    */
   async getGroupInfo (group: string): Promise<GroupDetails | undefined> {
-    return await this.#read(async ({ router }) => {
-      const admin = new (await import('./group-admin.ts')).GroupAdmin(router.cluster)
+    return await this.#read(async client => {
+      const admin = await groupsOf(client)
       const found = await admin.find(group)
       return found === undefined ? undefined : { ...found, offsets: await admin.offsets(group, found.type) }
     })
@@ -348,9 +346,7 @@ export class Admin {
    */
   async listOffsetExpiries (group: string): Promise<OffsetExpiry[]> {
     requireGroup(group)
-    return await this.#read(async ({ router }) =>
-      await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).expiries(group)
-    )
+    return await this.#read(async client => await (await groupsOf(client)).expiries(group))
   }
 
   /**
@@ -360,11 +356,11 @@ export class Admin {
    * @example const { waiting = 0 } = await admin.getRetryInfo('mails') ?? {}
    */
   async getRetryInfo (group: string): Promise<RetryInfo | undefined> {
-    return await this.#read(async ({ router: { cluster } }) => {
-      const admin = new (await import('./group-admin.ts')).GroupAdmin(cluster)
+    return await this.#read(async client => {
+      const admin = await groupsOf(client)
       const { readRetries } = await import('./group-retries.ts')
       const found = await admin.find(group)
-      return found && await readRetries(cluster, found, await admin.offsets(group, found.type))
+      return found && await readRetries(client.router.cluster, found, await admin.offsets(group, found.type))
     })
   }
 
@@ -485,10 +481,8 @@ export class Admin {
    * @throws RingMQError  NON_EMPTY_GROUP if it has members, or GROUP_ID_NOT_FOUND
    */
   async deleteGroup (group: string): Promise<void> {
-    await this.#run(async ({ router }) => {
-      const wasFound = await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).delete(group)
-      if (!wasFound) throw new BrokerError(ErrorCode.GROUP_ID_NOT_FOUND, `there is no group ${group}`)
-    })
+    const wasFound = await this.#run(async client => await (await groupsOf(client)).delete(group))
+    if (!wasFound) throw new BrokerError(ErrorCode.GROUP_ID_NOT_FOUND, `there is no group ${group}`)
   }
 
   /** Returns the users that log in with a password, sorted by name. The built-in user `admin` is not listed. */
@@ -657,7 +651,7 @@ export class Admin {
   async #run<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {
     return await this.#admit(async client => {
       const { cluster } = client.router
-      await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.brokers()))
+      await lookUp(cluster, () => cluster.brokers())
       return await work(client)
     })
   }
@@ -665,11 +659,7 @@ export class Admin {
   /** Runs a read-only operation, and retries it if a connection fails. */
   async #read<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {
     return await this.#admit(async client =>
-      await retrying(
-        client.router.cluster.timeoutMs,
-        async inTime => await inTime(work(client)),
-        error => error instanceof ConnectionError
-      )
+      await lookUp(client.router.cluster, () => work(client), error => error instanceof ConnectionError)
     )
   }
 
@@ -681,6 +671,10 @@ export class Admin {
   }
 }
 
+async function groupsOf ({ router }: OpenClient): Promise<GroupAdmin> {
+  return new (await import('./group-admin.ts')).GroupAdmin(router.cluster)
+}
+
 async function monitorOf ({ router }: OpenClient): Promise<MonitorAdmin> {
   return new (await import('./monitor-admin.ts')).MonitorAdmin(router.cluster)
 }
@@ -688,14 +682,13 @@ async function monitorOf ({ router }: OpenClient): Promise<MonitorAdmin> {
 /** Validates a new topic, and returns the function that creates it. @internal */
 export function creationOf (topic: NewTopic): (cluster: Cluster) => Promise<CreatedTopic> {
   requireObject('topic', topic, "{ name: 'orders', partitions: 3 }")
-  const problem = optionsProblem(topic, topicOptions, topicAdvice) ?? topicProblem(topic.name)
-  if (problem !== undefined) throw problem
+  requireKnownOptions(topic, topicOptions, topicAdvice)
+  requireTopic(topic.name)
   const { name, partitions = -1, replicas = -1 } = topic
-  const config = fromMap(topic.config ?? {})
   for (const [what, count] of Object.entries({ partitions, replicas })) {
     if (count !== -1 && !isCount(count)) throw invalidArgument(what, count, 'a whole number from 1 on')
   }
-  warnOfChanges(config, topicChangeWarnings)
+  warnOfChanges(fromMap(topic.config ?? {}), topicChangeWarnings)
   const settings = settingsOf(topic)
   return async cluster => await cluster.createTopic(name, partitions, replicas, settings)
 }
@@ -705,7 +698,7 @@ const settingsOf = ({ config }: NewTopic) =>
 
 /** Returns a new topic once it has leaders, or undefined without Describe, which Create does not imply. @internal */
 export async function untilLed (cluster: Cluster, topic: string): Promise<TopicInfo | undefined> {
-  return await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topic(topic))).catch(ignoreDenial)
+  return await lookUp(cluster, () => cluster.topic(topic)).catch(ignoreDenial)
 }
 
 const existsAlready = (error: unknown): boolean => error instanceof BrokerError && error.code === 'TOPIC_ALREADY_EXISTS'
@@ -714,15 +707,6 @@ const existsAlready = (error: unknown): boolean => error instanceof BrokerError 
 function withAdvice (error: Error, advice: string): Error {
   const copy = new Error(`${error.message}; ${advice}`, { cause: error.cause })
   return Object.assign(Object.setPrototypeOf(copy, Object.getPrototypeOf(error)), error)
-}
-
-function requireTopic (name: string): void {
-  const problem = topicProblem(name)
-  if (problem !== undefined) throw problem
-}
-
-function requireGroup (name: string): void {
-  if (typeof name !== 'string' || name === '') throw invalidArgument('group', name, 'the name of a group')
 }
 
 function warnOfChanges (config: Readonly<Record<string, unknown>>, warningsOf: typeof topicChangeWarnings): void {

@@ -2,7 +2,7 @@
 import { bytesOrNull } from '../../base/buffers.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { skipShareRecord } from '../../protocol/apis/skip-share-record.ts'
-import { type Bytes, isBytes, requireKnownOptions, requirePositionFields, topicProblem } from '../arguments.ts'
+import { type Bytes, isBytes, requireKnownOptions, requirePositionFields, requireTopic } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import { askEach } from '../cluster/shared-lookups.ts'
@@ -57,8 +57,7 @@ function requireChoice (choice: Choice): void {
   const isPosition = partition !== undefined || offset !== undefined
   if (isPosition) requirePositionFields(choice, ['all'])
   else requireKnownOptions(choice, ['key', 'all', 'topic', 'partition', 'offset'])
-  const problem = isPosition || topic !== undefined ? topicProblem(topic) : undefined
-  if (problem !== undefined) throw problem
+  if (isPosition || topic !== undefined) requireTopic(topic)
   if (key !== undefined && !isBytes(key)) throw invalidArgument('key', key, 'a string or bytes')
   if ([key !== undefined, all === true, isPosition].filter(Boolean).length !== 1) {
     throw new RingMQError('INVALID_ARGUMENT', 'name exactly one of these: key; topic, partition and offset; or all')

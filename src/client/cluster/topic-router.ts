@@ -6,7 +6,7 @@ import { BrokerError, lookupFailure, topicError } from '../errors/broker-error.t
 import { PartitionGoneError } from '../errors/partition-gone-error.ts'
 import type { Cluster, SizeLimit, TopicInfo } from './cluster.ts'
 import type { Connection } from './connection.ts'
-import { isRetriable, type Outage, retrying } from '../deadlines.ts'
+import { isRetriable, lookUp, type Outage, retrying } from '../deadlines.ts'
 import { startTimer } from '../timers.ts'
 import { RequestSizes } from './request-sizes.ts'
 
@@ -128,11 +128,7 @@ export class TopicRouter {
    * undefined if there is no such topic.
    */
   async findByPrefix (prefix: string): Promise<KnownTopic | undefined> {
-    this.#list ??= retrying(this.cluster.timeoutMs, async inTime => await inTime(this.cluster.topics(null))).finally(
-      () => {
-        this.#list = undefined
-      }
-    )
+    this.#list ??= lookUp(this.cluster, () => this.cluster.topics(null)).finally(() => (this.#list = undefined))
     const found = (await this.#list).find(({ id }) => id.startsWith(prefix))
     if (found === undefined) return undefined
     const topic = await this.find(found.name, false)

@@ -1,5 +1,6 @@
 /** Tracks a consumer's progress in the partitions of one generation, and commits it to the group. */
 import { RingMQError } from '../errors/error.ts'
+import type { RunSignals } from '../runs.ts'
 import type { AssignedPartition } from './assignment.ts'
 import { FinishedOffsets, partitionName } from './finished-offsets.ts'
 import type { GroupMember } from './group-member.ts'
@@ -68,13 +69,12 @@ export class AssignmentOffsets {
     member: Pick<GroupMember, 'commit' | 'offsets'>,
     generation: Generation,
     options: AssignmentOffsetsOptions,
-    giveUp: AbortSignal,
-    expired: AbortSignal
+    { stop, expired }: Pick<RunSignals, 'stop' | 'expired'>
   ) {
     this.#member = member
     this.#generation = generation
     this.#options = options
-    this.giveUp = giveUp
+    this.giveUp = AbortSignal.any([generation.lost, stop])
     this.#expired = expired
   }
 

@@ -86,32 +86,15 @@ export class ConsumerLoop {
 
   /** Consumes the partitions of one generation, until the member has to rejoin the group or stop. */
   async #serve (generation: Generation): Promise<void> {
-    const { stop, expired, refuse } = this.#signals
-    const [cluster, options, member] = [this.#cluster, this.#options, this.#member]
+    const [cluster, options, member, signals] = [this.#cluster, this.#options, this.#member, this.#signals]
+    const { stop, expired } = signals
     const ended = AbortSignal.any([generation.over, stop])
-    const offsets = new AssignmentOffsets(
-      member,
-      generation,
-      options,
-      AbortSignal.any([generation.lost, stop]),
-      expired
-    )
+    const offsets = new AssignmentOffsets(member, generation, options, signals)
     this.#followCluster(generation)
     this.#waiting.follow(generation)
     const handover = new Handover({ generation, member, offsets, waiting: this.#waiting }, options, expired)
     const starts = new StartOffsets(cluster, handover.assignment, options, this.#beginning, ended)
-    const onBatchDone = (): void => this.#failurePolicy.succeeded()
-    const dependencies = {
-      cluster,
-      options,
-      begin: this.#begin,
-      handover,
-      starts,
-      turns: this.#turns,
-      expired,
-      refuse,
-      onBatchDone
-    }
+    const dependencies = { cluster, options, begin: this.#begin, handover, starts, turns: this.#turns, signals }
     try {
       while (!ended.aborted) {
         const revoked = new AbortController()
@@ -123,9 +106,9 @@ export class ConsumerLoop {
             ...dependencies,
             clusterId: this.#clusterId,
             until,
-            revokeBatch: () => revoked.abort()
-          })
-            .run()
+            revokeBatch: () => revoked.abort(),
+            onBatchDone: () => this.#failurePolicy.succeeded()
+          }).run()
         } catch (error) {
           if (error instanceof FinalFailure) throw error.error
           offsets.rewind()

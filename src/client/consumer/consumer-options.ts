@@ -5,6 +5,7 @@ import {
   type CallOptions,
   type Duration,
   durationMs,
+  requireGroup,
   requireKnownOptions,
   requireObject
 } from '../arguments.ts'
@@ -185,7 +186,7 @@ export function loopOptions (
     process.emitWarning(`group ${group}${text}`, 'RingMQWarning')
   }
   const { onError = warn, rebalanceTimeout = rebalanceMs } = options
-  if (typeof group !== 'string' || group === '') throw invalidArgument('group', group, 'the name of a group')
+  requireGroup(group)
   if (!Array.isArray(topics) || topics.length === 0 || ![...topics].every(topic => isName(topic) || isRegExp(topic))) {
     throw invalidArgument('topics', topics, "a list of names, such as ['orders'], or of patterns, such as [/^orders-/]")
   }

@@ -73,14 +73,14 @@ export class LossRecovery {
 
   /** Completes what the end of the pass or a revocation has interrupted. The work must have made its last commit. */
   async finish (partitions: readonly AssignedPartition[]): Promise<void> {
-    const { feed, offsets, context } = this.#reading
+    const { feed, offsets, cutoff } = this.#reading
     for (const source of feed.sources) offsets.noteDelivered(source, source.position ?? 0)
     const unsent = partitions.flatMap(partition => this.#unsent.get(partitionName(partition)) ?? [])
     for (const partition of partitions) {
       this.#unsent.delete(partitionName(partition))
       this.#report(partition)
     }
-    if (unsent.length > 0 && !context.cutoff.aborted) await offsets.restart(unsent).catch(this.#options.onError)
+    if (unsent.length > 0 && !cutoff.aborted) await offsets.restart(unsent).catch(this.#options.onError)
   }
 
   /** Commits an offset after the batches from before the loss, whose commits would undo it. */

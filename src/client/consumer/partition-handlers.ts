@@ -21,8 +21,8 @@ export class PartitionHandlers {
   readonly #idle = Promise.withResolvers<void>()
   #running = 0
 
-  constructor ({ context, ending, over, expired, refuse }: Reading) {
-    this.context = workContext({ cutoff: context.cutoff }, refuse)
+  constructor ({ cutoff, ending, over, expired, refuse }: Reading) {
+    this.context = workContext({ cutoff }, refuse)
     this.ending = AbortSignal.any([ending, this.#released.signal])
     this.over = AbortSignal.any([over, this.#released.signal])
     overByContext.set(this.context, this.over)

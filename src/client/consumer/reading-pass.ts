@@ -12,7 +12,6 @@
  */
 import { setMaxListeners } from 'node:events'
 import { finishedEndOf } from '../../protocol/finished-list.ts'
-import { workContext } from '../attempts/contexts.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import type { RingMQError } from '../errors/error.ts'
@@ -31,7 +30,7 @@ import { LossRecovery } from './loss-recovery.ts'
 import { isGenerationError } from './membership/generation.ts'
 import type { StartOffsets } from './start-offsets.ts'
 
-export interface PassDependencies extends Pick<RunSignals, 'expired' | 'refuse'> {
+export interface PassDependencies {
   readonly cluster: Cluster
   /** The cluster in which the member has joined its group. */
   readonly clusterId: string | null
@@ -40,6 +39,7 @@ export interface PassDependencies extends Pick<RunSignals, 'expired' | 'refuse'>
   readonly handover: Handover
   readonly starts: StartOffsets
   readonly turns: EventLoopTurns
+  readonly signals: RunSignals
   /** Aborted when handlers should finish: the member rejoins or stops, or `revokeBatch` was called. */
   readonly until: AbortSignal
   readonly revokeBatch: () => void
@@ -65,8 +65,8 @@ export class ReadingPass {
   #inBatch: readonly AssignedPartition[] = []
 
   constructor (dependencies: PassDependencies) {
-    const { options: { isolation, onError, control, commits }, handover: { assignment }, turns, until, expired } =
-      dependencies
+    const { options, clusterId, handover: { assignment }, turns, until, signals: { expired, refuse } } = dependencies
+    const { isolation, onError, control, commits } = options
     const { generation: { topicIds, leaderEpochs: epochs, lost }, offsets } = assignment
     this.#dependencies = dependencies
     // Fetches get their own connections, so that long polls do not block other requests.
@@ -77,16 +77,14 @@ export class ReadingPass {
       this.#losses.restart(source, offset)
     const onStart = commits ? (sources: readonly Source[]) => this.#losses.commitStarts(sources) : undefined
     const feedOptions = { isolation, onLoss, onShortLog, onRestart, onStart, onOutage: onError, rack: cluster.rack }
-    const { clusterId } = dependencies
     const feed = new MessageFeed(cluster, [], { ...feedOptions, topicIds, epochs, clusterId }, offsets.finished)
-    const { refuse } = dependencies
-    const context = workContext({ cutoff: AbortSignal.any([lost, expired]) }, refuse)
+    const cutoff = AbortSignal.any([lost, expired])
     const ending = AbortSignal.any([until, this.#failed.signal])
     const over = AbortSignal.any([ending, this.#interrupted.signal])
-    setMaxListeners(0, over, ending, context.cutoff) // each running handler may add listeners
+    setMaxListeners(0, over, ending, cutoff) // each running handler may add listeners
     const isPaused = (one: AssignedPartition): boolean => control.isPaused(one)
     const wasPaused = (one: AssignedPartition): boolean => isPaused(one) || this.#newlyPaused.has(partitionName(one))
-    this.#reading = { ...assignment, feed, context, turns, ending, over, expired, refuse, isPaused, wasPaused }
+    this.#reading = { ...assignment, feed, cutoff, turns, ending, over, expired, refuse, isPaused, wasPaused }
     this.#work = dependencies.begin(this.#reading)
     this.#losses = new LossRecovery(this.#reading, {
       commits,

@@ -1,5 +1,4 @@
 /** The contract between a consumer's loop and the kinds of work that pass its messages to handlers. */
-import type { WorkContext } from '../attempts/contexts.ts'
 import type { RunSignals } from '../runs.ts'
 import type { MessageBatch, MessageFeed } from '../reader/message-feed.ts'
 import type { AssignedPartition } from './assignment.ts'
@@ -19,17 +18,15 @@ export interface Assignment {
 }
 
 /** One pass over an assignment, starting at the committed offsets. A failure, pause or seek starts a new pass. */
-export interface Reading extends Assignment, Pick<RunSignals, 'refuse'> {
+export interface Reading extends Assignment, Pick<RunSignals, 'expired' | 'refuse'> {
   readonly feed: MessageFeed
-  /** Its `cutoff` says that `close` has timed out, or that the partitions belong to other consumers. */
-  readonly context: WorkContext
+  /** The handlers' signal. It says that `close` has timed out, or that the partitions belong to other consumers. */
+  readonly cutoff: AbortSignal
   /** Aborted when the consumer stops or gives up its partitions. A handler's error then uses up no retry. */
   readonly ending: AbortSignal
   readonly turns: EventLoopTurns
   /** Aborted when this `Reading` ends, e.g. on a pause or seek. No message may be given to a handler after that. */
   readonly over: AbortSignal
-  /** Aborted when `close` has timed out, after which the consumer no longer waits for running handlers. */
-  readonly expired: AbortSignal
   /** Whether the partition is paused. A throw then uses up no retry, and the pause takes the place of the back-off. */
   readonly isPaused: (partition: AssignedPartition) => boolean
   /** Like `isPaused`, but also true if the program has resumed the partition since. */

@@ -1,7 +1,7 @@
 /** Finds the offsets at which a consumer starts or resumes reading the partitions of one generation. */
 import type { Cluster } from '../cluster/cluster.ts'
 import { idOf, idsOf, type TopicIds, topicsOf } from '../cluster/topic-ids.ts'
-import { retrying } from '../deadlines.ts'
+import { lookUp } from '../deadlines.ts'
 import { untilAborted } from '../timers.ts'
 import { type AssignedPartition, partitionsOf } from './assignment.ts'
 import type { NextOffset } from './consumed-message.ts'
@@ -110,7 +110,6 @@ export class StartOffsets {
   }
 
   async #presentIds (names: readonly string[]): Promise<TopicIds> {
-    const cluster = this.#cluster
-    return idsOf(await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.existingTopics(names))))
+    return idsOf(await lookUp(this.#cluster, () => this.#cluster.existingTopics(names)))
   }
 }

@@ -1,12 +1,8 @@
 /** Refuses a message without a delay before it is stored, if its cancellation or release is bound to fail. */
-import { metadata } from '../../protocol/apis/metadata.ts'
-import { Operation } from '../../protocol/domain/acl.ts'
 import { ConditionAction } from '../../protocol/domain/conditions.ts'
-import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Admission } from '../admission.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
-import { retrying } from '../deadlines.ts'
-import { topicError } from '../errors/broker-error.ts'
+import { rightProblem } from '../cluster/topic-rights.ts'
 import { condition, type RawSend } from '../producer/message-to-send.ts'
 import { DelayedMessages } from './delayed-messages.ts'
 
@@ -43,23 +39,9 @@ export class ConditionChecks {
   }
 
   async #requireWrite (topic: KnownTopic): Promise<void> {
-    const { lookups, timeoutMs, username } = this.#router.cluster
-    const request = {
-      topics: [{ name: topic.name }],
-      allowAutoTopicCreation: false,
-      includeTopicAuthorizedOperations: true
-    }
-    const { topics: [reported] } = await retrying(
-      timeoutMs,
-      async inTime => await inTime(lookups.ask(connection => connection.request(metadata, 12, request)))
-    ).finally(() => writeChecks.delete(topic))
-    // A negative number means that the broker does not say.
-    const { errorCode, topicAuthorizedOperations: operations } = reported!
-    if (
-      errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED || (operations >= 0 && !(operations & 1 << Operation.Write))
-    ) {
-      throw topicError(topic.name, ErrorCode.TOPIC_AUTHORIZATION_FAILED, null, 'Write', username)
-    }
+    const problem = await rightProblem(this.#router.cluster, 'Write', [topic.name])
+      .finally(() => writeChecks.delete(topic))
+    if (problem?.isDenied === true) throw problem
     writeChecks.set(topic, 'passed')
   }
 }

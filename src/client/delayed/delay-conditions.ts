@@ -30,9 +30,7 @@ export interface DelayConditions {
   readonly priority?: number | undefined
 }
 
-export interface Delay extends Omit<DelayConditions, 'delayName'> {
-  /** The message's `delayName`. */
-  readonly ownId?: string | undefined
+export interface Delay extends DelayConditions {
   /** The header that sets the delivery time or, for a message that awaits a commit, names its transaction. */
   readonly header: 'ringmq-deliver-at' | 'ringmq-delay-ms' | 'ringmq-delay-level' | 'ringmq-transaction'
   readonly value: number | string
@@ -77,9 +75,9 @@ export function checkedDelay (
 ): Delay {
   const problem = conditionsProblem(conditions, header === 'ringmq-deliver-at')
   if (problem !== undefined) throw problem
-  const { delayName: ownId, replace, hold, cancel, release, priority } = conditions
-  const keepsPartition = (ownId ?? cancel ?? release) !== undefined && isPlacedAlike(message, partitioner)
-  return { header, value, ownId, replace, hold, cancel, release, priority, keepsPartition }
+  const { delayName, replace, hold, cancel, release, priority } = conditions
+  const keepsPartition = (delayName ?? cancel ?? release) !== undefined && isPlacedAlike(message, partitioner)
+  return { header, value, delayName, replace, hold, cancel, release, priority, keepsPartition }
 }
 
 const namesPartition = (message: RawMessage, partitioner: AnyPartitioner): boolean =>
@@ -116,15 +114,15 @@ export function conditionsProblem (conditions: DelayConditions, isAtMoment: bool
 }
 
 /** Returns the name to hash for the partition, or undefined if the message's `key` or `partition` decides. */
-export const partitionKeyOf = (delay: Omit<Delay, 'header' | 'value'>): string | undefined =>
-  delay.keepsPartition === true ? undefined : delay.ownId ?? delay.cancel ?? delay.release
+export const partitionKeyOf = (delay: Delay): string | undefined =>
+  delay.keepsPartition === true ? undefined : delay.delayName ?? delay.cancel ?? delay.release
 
 export function addConditions (
   headers: { add(name: string, value: string): void },
-  conditions: Omit<Delay, 'header' | 'value'>
+  conditions: Delay
 ): void {
-  const { ownId, replace, hold, cancel, release, priority } = conditions
-  if (ownId !== undefined) headers.add(replace === true ? conditionHeaders.replace : 'ringmq-delay-id', ownId)
+  const { delayName, replace, hold, cancel, release, priority } = conditions
+  if (delayName !== undefined) headers.add(replace === true ? conditionHeaders.replace : 'ringmq-delay-id', delayName)
   if (hold !== undefined) headers.add(conditionHeaders.hold, String(durationMs(hold)))
   if (cancel !== undefined) headers.add(conditionHeaders.cancel, cancel)
   if (release !== undefined) headers.add(conditionHeaders.release, release)

@@ -5,7 +5,7 @@ import { delayedList } from '../../protocol/apis/delayed-list.ts'
 import type { Admission } from '../admission.ts'
 import { requestPartition, type PartitionResponse } from '../cluster/partition-request.ts'
 import { BrokerError } from '../errors/broker-error.ts'
-import { retrying } from '../deadlines.ts'
+import { lookUp } from '../deadlines.ts'
 import type { DelayedMessage, DelayedStats } from './delayed-message.ts'
 import { describe, type PendingEntry } from './delayed-messages.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
@@ -87,7 +87,7 @@ async function delayedStats (router: TopicRouter, name: string | undefined): Pro
   const { cluster } = router
   const all = name !== undefined
     ? []
-    : await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topics(null)))
+    : await lookUp(cluster, () => cluster.topics(null))
   const names = name === undefined ? all.filter(({ internal }) => !internal).map(({ name }) => name) : [name]
   const partitions = await askEach(names, topicsAtOnce, async each => {
     try {

@@ -82,8 +82,12 @@ export class DelayedMessages {
   async request (action: Action, name: MessagePlace | NamedDelay, dueMs = -1): Promise<DelayedMessage> {
     this.#admission.enter(0)
     try {
-      const topic = this.#knownTopic(name) ?? await this.#findTopic(action, name)
-      if ('delayName' in name) return await this.anywhere(topic!, action, name.delayName, dueMs)
+      if ('delayName' in name) {
+        const right = isQuery(action) ? 'Read' : 'Write'
+        const topic = this.#router.get(name.topic) ?? await this.#router.findFor(right, name.topic, false)
+        return await this.anywhere(topic, action, name.delayName, dueMs)
+      }
+      const topic = this.#router.getByPrefix(name.topicPrefix) ?? await this.#router.findByPrefix(name.topicPrefix)
       if (topic === undefined) return unknown(name, undefined)
       return await this.requestIn(topic, name.partition, action, name, dueMs)
     } finally {
@@ -190,20 +194,6 @@ export class DelayedMessages {
       if (entry !== undefined) checkEntry(entry)
       return entry
     }, error => error instanceof BrokerError && error.canRetry)
-  }
-
-  #knownTopic (name: MessagePlace | NamedDelay): KnownTopic | undefined {
-    return 'topic' in name ? this.#router.get(name.topic) : this.#router.getByPrefix(name.topicPrefix)
-  }
-
-  /**
-   * Looks up the message's topic. It returns undefined if no topic matches the prefix of a message id.
-   * @throws BrokerError  if the topic is given by name and does not exist
-   */
-  async #findTopic (action: Action, name: MessagePlace | NamedDelay): Promise<KnownTopic | undefined> {
-    return 'topic' in name
-      ? await this.#router.findFor(isQuery(action) ? 'Read' : 'Write', name.topic, false)
-      : await this.#router.findByPrefix(name.topicPrefix)
   }
 
   #filling (action: Action, topic: KnownTopic, partition: number): QueuedBatch<Target[], readonly PendingEntry[]> {

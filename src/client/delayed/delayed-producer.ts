@@ -9,13 +9,15 @@ import {
   type CallOptions,
   type Duration,
   durationMs,
-  type PointInTime,
   momentMs,
   optionsProblem,
+  type PointInTime,
   type ProduceMessage,
   type RawMessage,
+  requireKnownOptions,
   requireMoment,
   requireObject,
+  requireTopic,
   topicProblem,
   unlessAborted
 } from '../arguments.ts'
@@ -279,16 +281,13 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    */
   async *list (options: ListOptions): AsyncGenerator<DelayedMessage, void, undefined> {
     const { topic, from, until, signal } = options ?? {}
-    const problem = topicProblem(topic) ?? optionsProblem(options, listOptionNames)
-    if (problem !== undefined) throw problem
+    requireTopic(topic)
+    requireKnownOptions(options, listOptionNames)
     const range = {
       fromMs: from === undefined ? 0 : requireMoment('from', from),
       untilMs: until === undefined ? -1 : requireMoment('until', until)
     }
-    const messages = await unlessAborted(
-      signal,
-      () => this.#parts.use(async ({ reports }) => reports.list(topic, range))
-    )
+    const messages = await this.#use(signal, async ({ reports }) => reports.list(topic, range))
     for (;;) {
       const { done, value } = await unlessAborted(signal, () => messages.next())
       if (done === true) return
@@ -302,11 +301,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * @example const { pending, nextDue } = await delayed.stats({ topic: 'orders' })
    */
   async stats (options: DelayedStatsOptions = {}): Promise<DelayedStats> {
-    requireObject('options', options, "{ topic: 'orders' }")
-    const { topic, signal } = options
-    const problem = optionsProblem(options, statsOptionNames) ?? (topic === undefined ? undefined : topicProblem(topic))
-    if (problem !== undefined) throw problem
-    return await unlessAborted(signal, () => this.#parts.use(({ reports }) => reports.stats(topic)))
+    const { topic, signal } = checkedTopicOptions(options)
+    return await this.#use(signal, ({ reports }) => reports.stats(topic))
   }
 
   /**
@@ -335,10 +331,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     if (problem !== undefined) throw problem
     const checked = timingOf(timing, 'messages')
     const copy = copyMessage(raw)
-    return await unlessAborted(
-      options?.signal,
-      () => this.#parts.use(({ schedules }) => schedules.set(name, copy, checked))
-    )
+    return await this.#use(options?.signal, ({ schedules }) => schedules.set(name, copy, checked))
   }
 
   /**
@@ -402,11 +395,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * @example for (const { name, nextRuns } of await delayed.listSchedules()) console.log(name, nextRuns[0]?.localTime)
    */
   async listSchedules (options: ListSchedulesOptions = {}): Promise<Schedule[]> {
-    requireObject('options', options, "{ topic: 'reports' }")
-    const { topic, signal } = options
-    const problem = optionsProblem(options, statsOptionNames) ?? (topic === undefined ? undefined : topicProblem(topic))
-    if (problem !== undefined) throw problem
-    return await unlessAborted(signal, () => this.#parts.use(({ schedules }) => schedules.list(topic)))
+    const { topic, signal } = checkedTopicOptions(options)
+    return await this.#use(signal, ({ schedules }) => schedules.list(topic))
   }
 
   async #setPaused (schedule: ScheduleName, isPaused: boolean, options: CallOptions | undefined): Promise<void> {
@@ -427,7 +417,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
       optionsProblem(options, callOptionNames)
     if (problem !== undefined) throw problem
     const name = copyArgument(schedule)
-    return await unlessAborted(options?.signal, () => this.#parts.use(({ schedules }) => call(schedules, name)))
+    return await this.#use(options?.signal, ({ schedules }) => call(schedules, name))
   }
 
   /** Validates and sends a message. It is not async, to save a promise on a path run up to 100,000 times a second. */
@@ -477,10 +467,11 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     if (problem !== undefined) return Promise.reject(problem)
     const { loaded } = this.#parts
     if (loaded !== undefined && options?.signal === undefined) return loaded.messages.request(action, place, dueMs)
-    return unlessAborted(
-      options?.signal,
-      () => this.#parts.use(({ messages }) => messages.request(action, place, dueMs))
-    )
+    return this.#use(options?.signal, ({ messages }) => messages.request(action, place, dueMs))
+  }
+
+  #use<T> (signal: AbortSignal | undefined, call: (parts: DelayedParts) => Promise<T>): Promise<T> {
+    return unlessAborted(signal, () => this.#parts.use(call))
   }
 }
 
@@ -490,8 +481,14 @@ const callOptionNames = ['signal'] as const satisfies ReadonlyArray<keyof CallOp
 const queryOptionNames = ['content', 'signal'] as const satisfies ReadonlyArray<keyof QueryOptions>
 const delayOptionNames = [...conditionNames, 'signal']
 const listOptionNames = ['topic', 'from', 'until', 'signal'] as const satisfies ReadonlyArray<keyof ListOptions>
-const statsOptionNames = ['topic', 'signal'] as const satisfies ReadonlyArray<keyof DelayedStatsOptions>
 const scheduleFields = produceFields.filter(name => name !== 'timestamp')
+
+function checkedTopicOptions (options: DelayedStatsOptions): DelayedStatsOptions {
+  requireObject('options', options, "{ topic: 'orders' }")
+  requireKnownOptions(options, ['topic', 'signal'])
+  if (options.topic !== undefined) requireTopic(options.topic)
+  return options
+}
 
 function nameProblem (name: unknown): RingMQError | undefined {
   const isGood = typeof name === 'string' && scheduleNameProblem(name) === undefined

@@ -51,7 +51,7 @@ export class DelayedSends {
    */
   async send (message: RawSend, isPart: boolean, after?: Promise<unknown>): Promise<SentMessage> {
     const delay = message[delivery] ?? { header: 'ringmq-delay-ms', value: durationMs(message.delay!)! } as const
-    const name = delay.ownId
+    const name = delay.delayName
     const before = name === undefined || this.#conditions.size === 0 ? undefined : this.#conditions.get(name)
     const stored = before === undefined && after === undefined
       ? this.#writer.send(message, delay, isPart)

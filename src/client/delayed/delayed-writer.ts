@@ -21,7 +21,7 @@ import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/a
 import { addConditions, type Delay, partitionKeyOf } from './delay-conditions.ts'
 import type { SentDelayed } from './delayed-message.ts'
 import { DelayedMessages } from './delayed-messages.ts'
-import { KeyRoute, mayWaitElsewhere, partitionOfKey } from './key-routes.ts'
+import { KeyRoute, mayWaitElsewhere, namePartition } from './key-routes.ts'
 import { messageIdPrefix } from './message-id.ts'
 import {
   delivery,
@@ -238,7 +238,7 @@ export class DelayedWriter {
 
   /** A message must go where its name waits already, to replace that one or be rejected as its duplicate. */
   async #search (known: KnownTopic, delay: Delay): Promise<[KnownTopic, Delay]> {
-    const { topic, found: [foundIn] } = await this.messages.search.findOrFail(known, delay.ownId!)
+    const { topic, found: [foundIn] } = await this.messages.search.findOrFail(known, delay.delayName!)
     return [topic, { ...delay, foundIn }]
   }
 
@@ -275,19 +275,19 @@ export class DelayedWriter {
     key: Uint8Array | null,
     value: Uint8Array | null,
     timestampMs: number,
-    { ownId }: Delay
+    { delayName }: Delay
   ): Placed {
     const accumulator = this.#accumulators.get(topic.name, partition) ??
       this.#accumulators.add(topic.name, partition, this.#open(topic.name, partition))
     let queued = accumulator.filling
     if (
-      (ownId !== undefined && queued.batch.nameCount === namesMax) ||
+      (delayName !== undefined && queued.batch.nameCount === namesMax) ||
       !queued.batch.builder.append(key, value, timestampMs, this.#headers)
     ) {
       queued = accumulator.next()
       queued.batch.builder.append(key, value, timestampMs, this.#headers)
     }
-    if (ownId !== undefined) queued.batch.nameCount++
+    if (delayName !== undefined) queued.batch.nameCount++
     return { queued, index: queued.batch.builder.count - 1 }
   }
 
@@ -378,12 +378,6 @@ export class DelayedWriter {
     if (rejection !== undefined && badRecord < 0) throw rejection
     return { idPrefix: messageIdPrefix(topicId, partition), baseOffset, rejection, badRecord, matches }
   }
-}
-
-/** Returns the partition that a name selects, or in which it was found. */
-function namePartition (topic: KnownTopic, delay: Delay): number | undefined {
-  const name = partitionKeyOf(delay)
-  return name === undefined ? delay.foundIn : partitionOfKey(topic, name)
 }
 
 /** Whether the target must be looked up, to refuse a release or to know whether a reported miss is true. */

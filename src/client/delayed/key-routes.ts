@@ -7,23 +7,20 @@ import { keyPartition } from '../../base/encoding/murmur2.ts'
 import type { TopicInfo } from '../cluster/cluster.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { retryDelayMs } from '../deadlines.ts'
-import type { Delay } from './delay-conditions.ts'
-import type { ImmediateCondition } from './immediate-condition.ts'
+import { type Delay, partitionKeyOf } from './delay-conditions.ts'
 import { sleep } from '../timers.ts'
 
-export const keyPartitionsOf = (topic: TopicInfo): number => topic.keyPartitions ?? topic.partitions.length
+const keyPartitionsOf = (topic: TopicInfo): number => topic.keyPartitions ?? topic.partitions.length
 
-/** Returns the partition that a name selects for a message without a key. */
-export const partitionOfKey = (topic: TopicInfo, key: string): number =>
-  keyPartition(Buffer.from(key), keyPartitionsOf(topic))
+/** Returns the partition that a name selects or in which it was found, or undefined if the message itself decides. */
+export function namePartition (topic: TopicInfo, delay: Delay): number | undefined {
+  const name = partitionKeyOf(delay)
+  return name === undefined ? delay.foundIn : keyPartition(Buffer.from(name), keyPartitionsOf(topic))
+}
 
 /** Whether a message with this one's name may wait where its key belonged before partitions were added. */
-export const mayWaitElsewhere = (topic: TopicInfo, { ownId, keepsPartition }: Delay): boolean =>
-  keepsPartition === true && ownId !== undefined && topic.keyPartitions !== undefined
-
-/** Whether a condition may act in the partition of its own message, as that is stored. */
-export const actsIn = (condition: ImmediateCondition, topic: TopicInfo): boolean =>
-  condition.topic === topic.name && condition.waits !== true
+export const mayWaitElsewhere = (topic: TopicInfo, { delayName, keepsPartition }: Delay): boolean =>
+  keepsPartition === true && delayName !== undefined && topic.keyPartitions !== undefined
 
 interface Waiter {
   readonly ordinal: number

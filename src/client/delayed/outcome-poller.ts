@@ -109,7 +109,7 @@ export class OutcomePoller {
     listener: OutcomeListener
   ): Promise<SentDelayed> {
     const { topic } = message
-    const ownId = delay.ownId ?? null
+    const ownId = delay.delayName ?? null
     if (this.#bytes + bytesOf(ownId) > this.#bytesMax) {
       const remedy = 'send further ones without onOutcome, or wait until some have ended'
       throw new RingMQError('TOO_MANY_WAITING', `onOutcome already waits for ${this.#count} messages: ${remedy}`, {

@@ -36,7 +36,7 @@ export class TransactionParts {
       : { ...message.headers, 'ringmq-check-after-ms': String(checkAfterMs) }
     return await this.#writer.put(
       { ...message, headers },
-      { header: 'ringmq-transaction', value: transaction, ownId: undefined }
+      { header: 'ringmq-transaction', value: transaction }
     )
   }
 

@@ -80,7 +80,18 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
    * @example await producer.send({ topic: 'orders', messageGroup: 'anna', value: 'paid' })
    */
   async send (message: OrderedMessage<Key, Value> & { readonly topic: string }): Promise<SentMessage> {
-    return await this.#sendOne(message?.topic, message?.messageGroup, message)
+    const { topic, messageGroup } = message ?? {}
+    const turn = this.#turns.take(topic, messageGroup)
+    try {
+      const grouped = this.#grouped(topic, messageGroup, message, turn)
+      return await (this.#writer.loaded?.send(grouped) ?? this.#writer.use(writer => writer.send(grouped)))
+    } catch (error) {
+      turn.fail()
+      // The calls that follow without an `await` cannot know of the failure.
+      return await Promise.reject(error)
+    } finally {
+      this.#turns.end(turn)
+    }
   }
 
   /** Sends a list, and rejects with a `SendBatchError` if some messages may not be stored. @prefer send */
@@ -111,7 +122,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
     key: Key | null | undefined,
     value: Value | null
   ): Promise<SentMessage> {
-    return await this.#sendOne(topic, messageGroup, { key, value })
+    return await this.send({ topic, messageGroup, key, value })
   }
 
   /** `orderKey` is the message group. @prefer send */
@@ -121,21 +132,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
   }): Promise<SentMessage> {
     requireKnownOptions(request, ['orderKey', 'message'])
     const { orderKey, message } = request
-    return await this.#sendOne(message?.topic, orderKey, message)
-  }
-
-  async #sendOne (topic: string, messageGroup: string, given: MessageContent<Key, Value>): Promise<SentMessage> {
-    const turn = this.#turns.take(topic, messageGroup)
-    try {
-      const message = this.#grouped(topic, messageGroup, given, turn)
-      return await (this.#writer.loaded?.send(message) ?? this.#writer.use(writer => writer.send(message)))
-    } catch (error) {
-      turn.fail()
-      // The calls that follow without an `await` cannot know of the failure.
-      return await Promise.reject(error)
-    } finally {
-      this.#turns.end(turn)
-    }
+    return await this.send({ ...message, topic: message?.topic, key: message?.key, messageGroup: orderKey })
   }
 
   async #send (

@@ -5,7 +5,7 @@ import type { Admission } from '../admission.ts'
 import { GroupSlots } from './group-slots.ts'
 import { groupTurn } from './group-turns.ts'
 import { type RawSend, SendBatchError, type SentMessage } from '../producer/message-to-send.ts'
-import { allSent, sizeOf } from '../producer/message-writer.ts'
+import { allSent, asError, sizeOf } from '../producer/message-writer.ts'
 import { isFenced } from '../producer/open-batch.ts'
 import { ProducerWriter } from '../producer/producer-writer.ts'
 import type { ProducerSettings } from '../producer/producer-options.ts'
@@ -120,5 +120,3 @@ function failed (message: GroupedMessage, error: unknown): unknown {
 async function settled (results: ReadonlyArray<Promise<SentMessage> | SentMessage | Error>): Promise<SentMessage[]> {
   return allSent(await Promise.all(results.map(async result => await Promise.resolve(result).catch(asError))))
 }
-
-const asError = (error: Error): Error => error

@@ -6,7 +6,6 @@ import type { Admission } from '../admission.ts'
 import type { BatchBuilder } from './batch-builder.ts'
 import { ConditionChecks } from '../delayed/condition-checks.ts'
 import type { ImmediateCondition } from '../delayed/immediate-condition.ts'
-import { actsIn } from '../delayed/key-routes.ts'
 import { tooLargeFor } from '../errors/message-too-large.ts'
 import { HeaderBlock } from './header-block.ts'
 import type { Accumulator, QueuedBatch } from './accumulator.ts'
@@ -304,9 +303,9 @@ export class MessageWriter {
       queued.batch.append(key, value, timestampMs, block)
     }
     queued.batch.hasDelayHeaders = delays
-    if (message[condition] !== undefined && actsIn(message[condition], topic)) {
-      queued.batch.attach(message[condition])
-    }
+    // A condition travels with its message only if it may act in that partition, as the message is stored.
+    const own = message[condition]
+    if (own?.topic === topic.name && own.waits !== true) queued.batch.attach(own)
     if (message[groupTurn] !== undefined) (queued.batch.turns ??= []).push(message[groupTurn])
     return { queued, sent: { topic: topic.name, partition: chosen, offset: queued.batch.count - 1 } }
   }
@@ -350,7 +349,7 @@ export function allSent (results: ReadonlyArray<SentMessage | Error>): SentMessa
   return results as SentMessage[]
 }
 
-const asError = (error: Error): Error => error
+export const asError = (error: Error): Error => error
 const offsetFrom = (baseOffset: number, index: number): number => baseOffset < 0 ? -1 : baseOffset + index
 
 /** Returns the offset of a message in a batch that may have been split. */

@@ -1,12 +1,5 @@
 /** The public API for reading a topic without a group. The first call loads the implementation. */
-import {
-  type PointInTime,
-  optionsProblem,
-  requireKnownOptions,
-  requireMoment,
-  requireObject,
-  topicProblem
-} from '../arguments.ts'
+import { type PointInTime, requireKnownOptions, requireMoment, requireObject, requireTopic } from '../arguments.ts'
 import { guarded } from '../callbacks.ts'
 import { requireIsolation, requireWhole } from '../consumer/consumer-options.ts'
 import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'
@@ -102,8 +95,8 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
   constructor (options: ReaderOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
     requireObject('options', options, "{ topic: 'orders' }")
     const { topic, partitions, from = 'earliest', isolation = 'read-committed' } = options
-    const problem = optionsProblem(options, optionNames) ?? topicProblem(topic)
-    if (problem !== undefined) throw problem
+    requireKnownOptions(options, optionNames)
+    requireTopic(topic)
     requireIsolation(isolation)
     const warn = (error: unknown): void =>
       process.emitWarning(`the reader of ${topic} continues after a failure: ${String(error)}`, 'RingMQWarning')
@@ -258,8 +251,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
    */
   async fetch (options: FetchOptions): Promise<FetchResult<Key, Value>> {
     const { partition, offset, maxBytes = defaultFetchBytes } = options ?? {}
-    const problem = optionsProblem(options, fetchOptionNames)
-    if (problem !== undefined) throw problem
+    requireKnownOptions(options, fetchOptionNames)
     requireWhole('partition', partition, 0)
     requireWhole('offset', offset, 0)
     requireWhole('maxBytes', maxBytes, 1)

@@ -7,7 +7,7 @@ import { hasFakeDate } from '../../base/host/program-time.ts'
 import { clockToleranceMs } from '../../base/timing/dates.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { retrying } from '../deadlines.ts'
+import { lookUp } from '../deadlines.ts'
 
 export interface BrokerDate {
   /** How far the brokers' date is ahead. It is 0 if the clocks agree, or if that date is unknown or a test's. */
@@ -21,10 +21,8 @@ const known = new WeakMap<Cluster, BrokerDate & { readonly atMs: number }>()
 export async function brokerDateOf (cluster: Cluster): Promise<BrokerDate> {
   const last = hasFakeDate() ? undefined : known.get(cluster)
   if (last !== undefined && Math.abs(systemClock.wallMs() - last.atMs) < clockToleranceMs) return last
-  const { dateMs, hasTestClock } = await retrying(
-    cluster.timeoutMs,
-    async inTime => await inTime(cluster.any().then(connection => connection.request(apiVersions, 3, ownSoftware)))
-  )
+  const ask = async () => await (await cluster.any()).request(apiVersions, 3, ownSoftware)
+  const { dateMs, hasTestClock } = await lookUp(cluster, ask)
   const atMs = systemClock.wallMs()
   const differs = dateMs > 0 && !hasTestClock && Math.abs(dateMs - atMs) > clockToleranceMs
   const date = { aheadMs: differs ? dateMs - atMs : 0, hasTestClock, atMs }

@@ -16,7 +16,7 @@ import { GroupAdmin } from '../admin/group-admin.ts'
 import { BrokerError, check, ignoreDenial } from '../errors/broker-error.ts'
 import type { OffsetRange } from '../cluster/cluster.ts'
 import type { Isolation } from '../cluster/isolation.ts'
-import { retrying } from '../deadlines.ts'
+import { lookUp } from '../deadlines.ts'
 import { RingMQError } from '../errors/error.ts'
 import { messageOf } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
@@ -58,9 +58,8 @@ export class DeadLetterBox {
 
   /** Yields the dead letters that have been neither redriven nor dropped, in order within each partition. */
   async *letters (signal: AbortSignal = never): AsyncGenerator<DeadLetter> {
-    const ranges = await unlessAborted(signal, async () => await this.#ranges())
-    if (ranges === undefined) return await this.#requireNames()
-    await this.#request(async () => await checkDeadLetters(this.#client.router.cluster, this.#names))
+    const ranges = await this.#checkedRanges(signal)
+    if (ranges === undefined) return
     for await (
       const message of this.#unsettled(ranges, await SettledLetters.among(this.#read(ranges, signal)), signal)
     ) {
@@ -71,11 +70,7 @@ export class DeadLetterBox {
   /** Redrives (resends to the group) or drops the chosen dead letters, and returns how many. */
   async settle (settlement: Settlement, isChosen: Choice | AsyncChoice, signal: AbortSignal = never): Promise<number> {
     const { router, runTransactions } = this.#client
-    if (await unlessAborted(signal, async () => await this.#ranges()) === undefined) {
-      await this.#requireNames()
-      return 0
-    }
-    await this.#request(async () => await checkDeadLetters(router.cluster, this.#names))
+    if (await this.#checkedRanges(signal) === undefined) return 0
     const isReady = settlement === 'drop' ||
       await this.#request(async () => await hasRetryTopic(router.cluster, this.#names))
     if (!isReady) await openRetryTopics(router, [this.#names])
@@ -118,6 +113,14 @@ export class DeadLetterBox {
     })
   }
 
+  /** Like `#ranges`, but throws if the names are misspelt, or the topic serves another purpose. */
+  async #checkedRanges (signal: AbortSignal): Promise<Ranges | undefined> {
+    const ranges = await unlessAborted(signal, async () => await this.#ranges())
+    if (ranges === undefined) await this.#requireNames()
+    else await this.#request(async () => await checkDeadLetters(this.#client.router.cluster, this.#names))
+    return ranges
+  }
+
   /** Without a dead-letter topic there are no letters, but that is no answer for a misspelt group or topic. */
   async #requireNames (): Promise<void> {
     const { cluster } = this.#client.router
@@ -137,8 +140,8 @@ export class DeadLetterBox {
   }
 
   /** Retries a lookup while brokers are unavailable, until the client's timeout. */
-  async #request<T> (lookUp: () => Promise<T>): Promise<T> {
-    return await retrying(this.#client.router.cluster.timeoutMs, async inTime => await inTime(lookUp()), isOutage)
+  async #request<T> (step: () => Promise<T>): Promise<T> {
+    return await lookUp(this.#client.router.cluster, step, isOutage)
   }
 
   async *#unsettled (ranges: Ranges, settled: SettledLetters, signal: AbortSignal): AsyncGenerator<ConsumedMessage> {

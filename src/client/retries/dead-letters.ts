@@ -6,9 +6,10 @@ import {
   type CallOptions,
   messageProblem,
   optionsProblem,
+  requireGroup,
   requireKnownOptions,
   requireObject,
-  topicProblem,
+  requireTopic,
   withPlainHeaders
 } from '../arguments.ts'
 import { Deserializer, type DeserializerOptions, type Deserializers } from '../consumer/deserializers.ts'
@@ -90,9 +91,9 @@ export class DeadLetters<Key = Buffer, Value = Buffer> {
   ) {
     requireObject('options', options, "{ group: 'billing', topic: 'orders' }")
     const { group, topic, retry } = options
-    const problem = optionsProblem(options, optionNames) ?? topicProblem(topic)
-    if (problem !== undefined) throw problem
-    if (typeof group !== 'string' || group === '') throw invalidArgument('group', group, 'the name of a group')
+    requireKnownOptions(options, optionNames)
+    requireTopic(topic)
+    requireGroup(group)
     this.#options = { group, topic, retry: copyArgument(retry) }
     this.#policy = checkedPolicy(retry)
     this.#deserializer = new Deserializer(types, error => warn(String(error)))
@@ -238,8 +239,7 @@ function explicitChoice (choice: DeadLetterChoice): Choice {
 /** Turns a filter into a predicate on dead letters. It throws INVALID_ARGUMENT if the filter is invalid. */
 export function choiceOf (filter: DeadLetterFilter): Choice {
   requireObject('filter', filter, "{ ids: ['0-17'] } or { error: 'no connection' }")
-  const problem = optionsProblem(filter, filterNames)
-  if (problem !== undefined) throw problem
+  requireKnownOptions(filter, filterNames)
   const { ids, key, error } = filter
   if (ids !== undefined && !(Array.isArray(ids) && ids.every(id => idPattern.test(id)))) {
     throw invalidArgument('ids', ids, "a list of ids as `list` shows them, such as ['0-17']")

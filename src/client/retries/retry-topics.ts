@@ -6,7 +6,7 @@
  */
 import type { Cluster } from '../cluster/cluster.ts'
 import { topicToRead } from '../cluster/missing-topics.ts'
-import { retrying } from '../deadlines.ts'
+import { lookUp, retrying } from '../deadlines.ts'
 import type { RawMessage } from '../arguments.ts'
 import { isDenial } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
@@ -76,7 +76,7 @@ async function originOf (router: TopicRouter, { topic, retries }: RetryNames): P
   const original = await topicToRead(cluster, topic)
   const found = original ?? await topicToRead(cluster, retries)
   if (found === undefined) return undefined
-  const { bytesMax } = await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.sizeLimit(found.name)))
+  const { bytesMax } = await lookUp(cluster, () => cluster.sizeLimit(found.name))
   return { ...found, bytesMax: original === undefined ? bytesMax - headerBytes : bytesMax }
 }
 
@@ -84,7 +84,7 @@ async function openTopics (router: TopicRouter, all: readonly RetryNames[], orig
   const { cluster } = router
   const topics = all.flatMap((names, i) => wantedTopics(names, origins[i]))
   const names = topics.map(({ name }) => name)
-  const found = await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.existingTopics(names)))
+  const found = await lookUp(cluster, () => cluster.existingTopics(names))
   const existing = new Set(found.map(({ name }) => name))
   // The checks share their requests. Each creation needs a connection of its own, so those take turns.
   await Promise.all(topics.filter(({ name }) => existing.has(name)).map(async topic => await openTopic(router, topic)))
@@ -118,34 +118,24 @@ export async function raiseSizeLimitFor (router: TopicRouter, message: RawMessag
   router.learn({ ...topic, bytesMax: raised })
 }
 
-async function openTopic (router: TopicRouter, { name, origin, wanted }: WantedTopic): Promise<void> {
+async function openTopic (router: TopicRouter, topic: WantedTopic): Promise<void> {
   const { cluster } = router
+  const { name, wanted } = topic
   await retrying(cluster.timeoutMs, async () => {
-    if ((await cluster.existingTopics([name])).length === 0) await createTopic(router, name, origin, wanted)
+    if ((await cluster.existingTopics([name])).length === 0) await createTopic(router, topic)
     else await checkTopic(cluster, name, wanted)
   }, error => error instanceof RingMQError && (error.canRetry || error.code === 'TOPIC_ALREADY_EXISTS'))
   await router.find(name, false)
 }
 
-async function createTopic (
-  router: TopicRouter,
-  name: string,
-  origin: Origin,
-  wanted: Settings
-): Promise<void> {
+async function createTopic (router: TopicRouter, { name, origin, wanted }: WantedTopic): Promise<void> {
   const settings = origin ? (await settingsOf(router, origin.name)).filter(({ name }) => inherited.has(name)) : []
   // Deduplication must be off whatever the brokers' default is, because a message that fails again has the same key and
   // value.
   const all = { ...wanted, 'ringmq.dedup': 'off' }
-  await router.cluster.createTopic(
-    name,
-    origin?.partitions.length ?? -1,
-    origin?.partitions[0]!.replicas.length ?? -1,
-    [
-      ...settings,
-      ...Object.entries(all).map(([name, value]) => ({ name, value }))
-    ]
-  )
+  const own = Object.entries(all).map(([name, value]) => ({ name, value }))
+  const [partitions, replicas] = origin ? [origin.partitions.length, origin.partitions[0]!.replicas.length] : [-1, -1]
+  await router.cluster.createTopic(name, partitions, replicas, [...settings, ...own])
 }
 
 /** Returns none if the topic has just been deleted. The router can tell that from a broker that is behind. */

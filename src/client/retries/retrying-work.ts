@@ -78,7 +78,7 @@ const interrupted = Symbol('interrupted')
 /** How long a message waits at least if it fails while its original partition is paused. */
 const pausedMs = 1000
 
-const signalsOf = ({ context, expired }: Reading): AbortSignal[] => [context.cutoff, expired]
+const signalsOf = ({ cutoff, expired }: Reading): AbortSignal[] => [cutoff, expired]
 
 export class RetryingWork implements ReadingWork {
   readonly #reading: Reading
@@ -207,7 +207,7 @@ export class RetryingWork implements ReadingWork {
 
   /** Passes the pass's signals on to the running attempts, which thus need no listeners of their own. */
   readonly #tellAttempts = (): void => {
-    const { expired, context: { cutoff } } = this.#reading
+    const { expired, cutoff } = this.#reading
     for (const { attempt } of this.#sequences.values()) {
       if (cutoff.aborted) attempt?.abandon(cutoff.reason)
       if (expired.aborted) attempt?.end()

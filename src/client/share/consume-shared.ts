@@ -18,8 +18,8 @@ import { type AttemptHandler, ShareAttempts } from './share-attempts.ts'
 import { ShareMember } from './share-member.ts'
 import { noLeader, SharePartitions } from './share-partitions.ts'
 import {
-  type AttemptRules,
   clusterFollower,
+  type PreparedGroup,
   prepareGroup,
   prepareOnceCreated,
   type ShareOptions
@@ -38,17 +38,12 @@ const courtesyMs = 5000
 /** Resolves after the stop signal, when the member has left its group. */
 export async function consumeShared (client: OpenClient, options: RunOptions, signals: RunSignals): Promise<void> {
   const { stop } = signals
-  const ended = new AbortController()
   try {
     const prepared = outlastOutage(async () => await prepareGroup(client.router, options), options.onError, stop)
     const rules = await untilAborted(prepared, stop)
-    const until = AbortSignal.any([stop, ended.signal])
-    for (const topic of rules?.missing ?? []) prepareOnceCreated(client.router, options, topic, until)
     if (rules !== undefined) await runOutsideSpans(() => new ShareRun(client, options, rules, signals).run())
   } catch (error) {
     throw withRole(error, 'share-consumer')
-  } finally {
-    ended.abort()
   }
 }
 
@@ -65,7 +60,7 @@ class ShareRun {
   readonly #fetchers = new Map<number, { readonly fetcher: LeaderFetcher, readonly ended: Promise<void> }>()
   readonly #fail = (error: unknown): void => this.#failed.abort(error)
 
-  constructor (client: OpenClient, options: RunOptions, rules: AttemptRules, signals: RunSignals) {
+  constructor (client: OpenClient, options: RunOptions, rules: PreparedGroup, signals: RunSignals) {
     const { group, handler, concurrency, onError } = options
     const names = options.topics.map(topic => retryNames(topic, group))
     const topics = names.flatMap(({ topic, retries }) => [topic, retries])
@@ -98,6 +93,7 @@ class ShareRun {
     const onAcquired = this.#work.add.bind(this.#work)
     this.#fetching = { cluster, holders, partitions, permits, retries, stop, onAcquired, onError }
     partitions.onChange = () => this.#startFetchers()
+    for (const topic of rules.missing) prepareOnceCreated(client.router, options, topic, stop)
   }
 
   async run (): Promise<void> {

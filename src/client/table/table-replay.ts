@@ -15,7 +15,7 @@ import { idsOf } from '../cluster/topic-ids.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
 import { isOutage } from '../consumer/failure-policy.ts'
-import { retrying } from '../deadlines.ts'
+import { lookUp } from '../deadlines.ts'
 import { RingMQError } from '../errors/error.ts'
 import { type Chunk, fetchTimeoutMs, PartitionFetcher } from '../reader/partition-fetcher.ts'
 import { findExtent, type TopicExtent } from '../reader/topic-extent.ts'
@@ -50,7 +50,7 @@ const tombstoneMsMin = 2000
 export async function findStart (router: TopicRouter, name: string): Promise<ReplayStart> {
   const { cluster } = router
   await router.find(name, false)
-  const cleanup = await retrying(cluster.timeoutMs, inTime => inTime(cleanupOf(cluster, name)), isOutage)
+  const cleanup = await lookUp(cluster, () => cleanupOf(cluster, name), isOutage)
   return { ...await findExtent(cluster, name), cleanup }
 }
 

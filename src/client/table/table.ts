@@ -6,10 +6,11 @@ import {
   type CallOptions,
   isBytes,
   optionsProblem,
+  requireKnownOptions,
   requireObject,
+  requireTopic,
   type Size,
-  sizeBytes,
-  topicProblem
+  sizeBytes
 } from '../arguments.ts'
 import { guarded } from '../callbacks.ts'
 import { Deserializer, type Deserializers, isThenable } from '../consumer/deserializers.ts'
@@ -101,8 +102,8 @@ export class Table<Key = Buffer, Value = Buffer> implements Iterable<[Key, Value
     requireObject('options', options, "{ topic: 'prices' }")
     const warn = (error: unknown): void => process.emitWarning(`table ${topic}: ${String(error)}`, 'RingMQWarning')
     const { topic, maxBytes = defaultBytesMax, onChange, onError = warn, serializers } = options
-    const problem = optionsProblem(options, optionNames) ?? topicProblem(topic)
-    if (problem !== undefined) throw problem
+    requireKnownOptions(options, optionNames)
+    requireTopic(topic)
     const bytesMax = sizeBytes(maxBytes)
     if (bytesMax === undefined || bytesMax < 1 || bytesMax > bytesMaxLimit) {
       throw invalidArgument('maxBytes', maxBytes, "bytes, or a text such as '64MiB'; at most 2GiB")

@@ -25,7 +25,7 @@ import { produceBatches, type ProduceResult } from '../cluster/wire.ts'
 import { SharedRequests } from '../producer/shared-requests.ts'
 import { isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
 import { checkedInTransaction } from '../producer/outgoing-message.ts'
-import { requireKnownOptions, requirePositionFields } from '../arguments.ts'
+import { requireKnownOptions, requirePositionFields, requireTopic } from '../arguments.ts'
 import { isPlainObject } from '../../base/host/realms.ts'
 import { refuseSurplus } from '../surplus-arguments.ts'
 import { DelayedInTransaction } from './delayed-in-transaction.ts'
@@ -272,7 +272,7 @@ function checkedOffset (
   { topic, partition, offset, metadata }: OffsetToCommit & Pick<NextOffset, 'metadata'>
 ): NextOffset {
   const next = Number(offset)
-  if (typeof topic !== 'string' || topic === '') throw invalidArgument('topic', topic, 'the name of a topic')
+  requireTopic(topic)
   if (!Number.isInteger(partition) || partition < 0) {
     throw invalidArgument('partition', partition, 'the number of a partition')
   }

@@ -46,7 +46,7 @@ export class TransactionalWork implements ReadingWork {
   }
 
   async process ({ messages, next }: MessageBatch): Promise<void> {
-    const { generation, offsets, context, refuse } = this.#reading
+    const { generation, offsets, cutoff, refuse } = this.#reading
     // A deserializer may wait for longer than a transaction can stay open.
     const work = await this.#prepare(messages, this.#reading.over)
     if (work === undefined) return
@@ -65,7 +65,7 @@ export class TransactionalWork implements ReadingWork {
           watchdog?.end()
         }
         await transaction.sendOffsets(generation, next.map(offset => offsets.finished.listedIn(offset)))
-      }, context.cutoff)
+      }, cutoff)
     } catch (error) {
       const isLate = deadline?.aborted === true && error === deadline.reason
       // An abort can also be a timeout: if the event loop was blocked, the brokers' timer may have fired first.
@@ -79,7 +79,7 @@ export class TransactionalWork implements ReadingWork {
       }
       // If the transaction timed out and no single message is to blame, do not count that against the retry limit. The
       // next attempt may succeed with a smaller batch, or once an outage is over.
-      throw isLate && !context.cutoff.aborted ? new PassingFailure(error) : error
+      throw isLate && !cutoff.aborted ? new PassingFailure(error) : error
     }
     this.#size.succeeded(messages.length)
   }

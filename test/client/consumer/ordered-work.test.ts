@@ -63,16 +63,16 @@ t.test('whatever the messages take', async t => {
       } as unknown as MessageFeed
       const inFlight = new Map<string, number>()
       const begun = new Map<string, number>()
-      const generation = {} as Generation
       const never = new AbortController().signal
-      const offsets = new AssignmentOffsets(member, generation, { commits: true, onError: () => {} }, never, never)
-      const context = { cutoff: never }
+      const generation = { lost: never } as Generation
+      const signals = { stop: never, expired: never }
+      const offsets = new AssignmentOffsets(member, generation, { commits: true, onError: () => {} }, signals)
       const reading = {
         generation,
         member,
         feed,
         offsets,
-        context,
+        cutoff: never,
         turns: new EventLoopTurns(),
         ending: over.signal,
         over: over.signal,

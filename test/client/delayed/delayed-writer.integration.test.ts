@@ -130,7 +130,7 @@ t.test('a leader that hangs is left for the next one', async t => {
   await serve(0)
   await serve(1)
   const { delayed: { writer }, router } = openClient({ brokers, timeoutMs: 60_000, responseTimeoutMs: 300 })
-  t.same(await writer.put({ topic: 'orders', value: '' }, { header: 'ringmq-delay-ms', value: 1, ownId: undefined }), {
+  t.same(await writer.put({ topic: 'orders', value: '' }, { header: 'ringmq-delay-ms', value: 1 }), {
     id: idOf(5)
   })
   router.cluster.close()

@@ -141,7 +141,7 @@ t.test('a full watch rejects a message before it is sent, until an outcome has m
     await poller.follow(
       writer,
       { topic, value: '' },
-      { header: 'ringmq-delay-ms', value: 1, ownId: undefined },
+      { header: 'ringmq-delay-ms', value: 1 },
       () => reported++
     )
   await Promise.all([send(), send()])

@@ -6,7 +6,7 @@ import { PartitionBacklog } from '../../../src/client/retries/partition-backlog.
 
 const { signal } = new AbortController()
 const handlers = new PartitionHandlers(
-  { context: { cutoff: signal }, ending: signal, over: signal, expired: signal } as never
+  { cutoff: signal, ending: signal, over: signal, expired: signal } as never
 )
 
 t.test('the next owner gets exactly the messages that are left', async t => {

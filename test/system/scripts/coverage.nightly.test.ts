@@ -15,7 +15,7 @@ t.test('types, comments, imports and brackets are no lines of code', async t => 
 t.test('a broker process and a program that imports the sources both count', async t => {
   const collector = new Collector()
   await (await startRingmq({ flush: 'os', threads: 1, dataDir: t.testdir() })).stop()
-  execFileSync(process.execPath, ['-e', "require('./src/client/warnings.ts').isNewWarning('a')"])
+  execFileSync(process.execPath, ['--no-warnings', '-e', "require('./src/client/warnings.ts').warn('a')"])
   const report = collector.finish()
   const percentOf = (folder: string): number =>
     Number(report.find(row => row.endsWith(`  ${folder}`))!.trim().split(/ +/)[1])

@@ -57,7 +57,7 @@ export class BatchWork implements ReadingWork {
   }
 
   async process ({ messages, next }: MessageBatch): Promise<void> {
-    const { context: { cutoff }, expired, refuse, offsets, generation, generation: { version } } = this.#reading
+    const { cutoff, expired, refuse, offsets, generation, generation: { version } } = this.#reading
     const earlier = this.#isFirstBatch ? offsets.uncommitted.filter(one => generation.keeps(one)) : []
     this.#isFirstBatch = false
     for (const offset of [...earlier, ...next]) this.#delivered.set(partitionName(offset), offset)

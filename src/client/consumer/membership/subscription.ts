@@ -3,10 +3,10 @@
  * protocols. A coordinator would match whole names with RE2, which lacks some of JavaScript's syntax, and it would not
  * leave out retry and dead-letter topics.
  *
- * A named topic that is missing is left out until it exists and is prepared, so the others are read meanwhile.
- *
  * The setting `ringmq.retry.of` identifies those topics. Without the right to read it, the consumer leaves out names
  * that end in `.dlq`, and those for which a topic with the same stem and the suffix `.retry` exists.
+ *
+ * A named topic that is missing is left out until it exists and is prepared, so the others are read meanwhile.
  */
 import {
   retrySourceKey,

@@ -4,12 +4,8 @@
  */
 import { backOffMs } from '../../../base/back-off.ts'
 import { systemClock } from '../../../base/clock.ts'
-import { Operation } from '../../../protocol/domain/acl.ts'
-import { ErrorCode } from '../../../protocol/domain/error-code.ts'
-import { metadata } from '../../../protocol/apis/metadata.ts'
 import type { Cluster, TopicInfo } from '../../cluster/cluster.ts'
-import { retrying } from '../../deadlines.ts'
-import { topicError } from '../../errors/broker-error.ts'
+import { rightProblem } from '../../cluster/topic-rights.ts'
 import { RingMQError } from '../../errors/error.ts'
 import { isFinal, isOutage } from '../failure-policy.ts'
 
@@ -45,7 +41,8 @@ export class UsableTopics {
   async #admit (topics: readonly TopicInfo[]): Promise<void> {
     const names = topics.map(({ name }) => name)
     try {
-      await this.#requireRead(names)
+      const problem = await rightProblem(this.#cluster, 'Read', names)
+      if (problem !== undefined) throw problem
       await this.#options.prepare?.(names)
       for (const { id } of topics) this.#states.set(id, usable)
     } catch (error) {
@@ -62,25 +59,5 @@ export class UsableTopics {
     this.#states.set(id, { failures, dueAtMs: systemClock.monotonicMs() + backOffMs(backOff, failures) })
     const message = `topic ${name} matches a pattern, but the consumer leaves it out for now: ${cause.message}`
     this.#options.onError(new RingMQError(cause.code, message, { canRetry: true, cause }))
-  }
-
-  async #requireRead (names: readonly string[]): Promise<void> {
-    const { lookups, timeoutMs, username } = this.#cluster
-    const request = {
-      topics: names.map(name => ({ name })),
-      allowAutoTopicCreation: false,
-      includeTopicAuthorizedOperations: true
-    }
-    const { topics } = await retrying(
-      timeoutMs,
-      async inTime => await inTime(lookups.ask(connection => connection.request(metadata, 12, request)))
-    )
-    for (const { name, errorCode, topicAuthorizedOperations: operations } of topics) {
-      // A negative number means that the broker does not say.
-      const isDenied = operations >= 0 && (operations & 1 << Operation.Read) === 0
-      if (errorCode !== ErrorCode.NONE || isDenied) {
-        throw topicError(name!, errorCode || ErrorCode.TOPIC_AUTHORIZATION_FAILED, null, 'Read', username)
-      }
-    }
   }
 }
