@@ -12,28 +12,30 @@ interface Content {
   readonly value: Buffer | null
 }
 
-/** The content with which each id was consumed. The keys are the headers' buffers, which copies of a message share. */
-const contentOfId = new WeakMap<Uint8Array, Content>()
-/** The same for the latest ids as text, for programs that convert headers to strings. It keeps no message alive. */
-const contentOfText = new Map<string, WeakRef<Content>>()
-const textsMax = 20_000
+/**
+ * The key under which the buffer of an id, which copies of a message share, holds the content that it was consumed
+ * with. A WeakMap would cost more than the rest of reading the message.
+ */
+const consumedWith = Symbol('consumedWith')
+/** The same for the latest ids as text, for programs that convert headers to strings. They keep no message alive. */
+let newerTexts = new Map<string, WeakRef<Content>>()
+let olderTexts = newerTexts
+const textsMax = 10_000
 /** The longest idempotency key. Other clients can send a header of any length. */
 const textBytesMax = 255
 
 export function noteConsumedId (id: Buffer, { topic, key, value }: Content): void {
   const content = { topic, key, value }
-  contentOfId.set(id, content)
+  Object.defineProperty(id, consumedWith, { value: content, configurable: true })
   if (id.length > textBytesMax) return
-  if (contentOfText.size === textsMax) {
-    for (const text of contentOfText.keys().take(textsMax / 2)) contentOfText.delete(text)
-  }
-  contentOfText.set(String(id), new WeakRef(content))
+  if (newerTexts.size === textsMax) [olderTexts, newerTexts] = [newerTexts, new Map()]
+  newerTexts.set(id.toString(), new WeakRef(content))
 }
 
 function inheritedFrom ({ topic, headers }: RawMessage): Content | undefined {
-  const id = headers?.[idHeader]
-  if (typeof id !== 'string') return contentOfId.get(id as Uint8Array)
-  const content = contentOfText.get(id)?.deref()
+  const id = headers?.[idHeader] as string | { readonly [consumedWith]?: Content } | null | undefined
+  if (typeof id !== 'string') return id?.[consumedWith]
+  const content = (newerTexts.get(id) ?? olderTexts.get(id))?.deref()
   // In its own topic, the text is more likely a repeat by its original sender.
   return content?.topic === topic ? undefined : content
 }
