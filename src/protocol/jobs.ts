@@ -31,6 +31,9 @@ export const jobsError = {
   errorMessage: string().nullable().or(null)
 }
 
+/** A job's own number of retries, and its wait after the first failure; -1 for none. Its worker applies them. */
+export const ownRetries = { retries: int32().or(-1).tagged(20), backOffMs: int64().or(-1).tagged(21) }
+
 export const reservedJob = {
   id: int64(),
   tube: string(),
@@ -49,7 +52,17 @@ export const reservedJob = {
   /** The producer's trace context, or empty. Only a reservation returns it. */
   trace: string().tagged(13),
   /** The count that a release last stored. */
-  postponements: int32().tagged(25)
+  postponements: int32().tagged(25),
+  /** Why the last attempt has failed. `jobFind` sends this and the idempotency key only with the body. */
+  lastError: string().tagged(1),
+  ownId: string().tagged(17),
+  debounceId: string().tagged(15),
+  /** The id of the job's parent, or 0. */
+  parent: int64().tagged(6),
+  ...ownRetries,
+  /** When the job was put, and when its latest attempt began, in ms since 1970; 0 if that is not known. */
+  putMs: int64().tagged(22),
+  startMs: int64().tagged(23)
 }
 
 export const jobStatus = {

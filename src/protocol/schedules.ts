@@ -1,5 +1,5 @@
 /** The fields that the APIs for schedules share. Times are in milliseconds since 1970. */
-import { childFailurePolicies, orNull } from './jobs.ts'
+import { childFailurePolicies, orNull, ownRetries } from './jobs.ts'
 import { array, bool, byteString, int16, int32, int64, oneOf, string, struct } from './schema.ts'
 
 /** The request goes to the leader of this partition or, if `topic` is empty, to the leader of the job queue. */
@@ -34,6 +34,7 @@ export const scheduleTemplate = (flowsVersion: number) => ({
   jobKey: string().or(''),
   keepMs: int64().or(0),
   keepFailedMs: int64().since(flowsVersion).or(0),
+  ...ownRetries,
   /** What happens if a child job is buried. It is set only if the job is the root of a flow. */
   onChildFailure: oneOf(childFailurePolicies, orNull).since(flowsVersion).or(undefined),
   /** The flow's other jobs, children first. `parent` is an index into this list, or its length for the root. */
@@ -46,7 +47,8 @@ export const scheduleTemplate = (flowsVersion: number) => ({
     key: string().or(''),
     keepMs: int64().or(0),
     keepFailedMs: int64().or(0),
-    parent: int32().or(-1)
+    parent: int32().or(-1),
+    ...ownRetries
   }).since(flowsVersion).or([])
 })
 

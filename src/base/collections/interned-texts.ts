@@ -27,6 +27,11 @@ export class InternedTexts {
     return this.#byNumber[number]?.text ?? ''
   }
 
+  /** Returns the number of a string and how many references it has, or undefined if it has none. */
+  find (text: string): Readonly<Pick<Interned, 'number' | 'uses'>> | undefined {
+    return this.#byText.get(text)
+  }
+
   /** Returns the UTF-8 length of the string with this number. */
   bytesOf (number: number): number {
     return this.#byNumber[number]?.bytes ?? 0

@@ -55,6 +55,11 @@ export class NumberMap<Value> {
     this.#count = 0
   }
 
+  /** Returns the keys in no particular order. */
+  keys (): number[] {
+    return this.#values.flatMap((value, place) => value === undefined ? [] : this.#keys[place]!)
+  }
+
   /** Returns the values in no particular order. */
   values (): Value[] {
     return this.#values.filter(value => value !== undefined)

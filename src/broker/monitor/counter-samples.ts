@@ -131,7 +131,7 @@ export function sampleTopics (sample: Sample, before: Counters, after: Counters,
 }
 
 /** Estimates a histogram's quantile as Prometheus's `histogram_quantile` does. Returns NaN without observations. */
-function quantile (bounds: readonly number[], counts: Float64Array, share: number): number {
+export function quantile (bounds: readonly number[], counts: Float64Array, share: number): number {
   let rank = share * counts.subarray(0, bounds.length + 1).reduce((sum, count) => sum + count)
   if (rank === 0) return NaN
   for (const [bucket, bound] of bounds.entries()) {

@@ -165,7 +165,7 @@ export class PartitionGauges {
     counters.set(metrics.jobsReserved, jobs?.reserved ?? 0)
     counters.set(metrics.jobsBuried, jobs?.buried ?? 0)
     counters.set(metrics.jobsBlocked, jobs?.blocked ?? 0)
-    counters.set(metrics.jobsFailed, jobs?.failed ?? 0)
+    counters.set(metrics.jobsFailed, jobs === undefined ? 0 : jobs.buried + jobs.failed + jobs.givenUp)
     counters.set(metrics.jobsDone, jobs?.done ?? 0)
     counters.set(metrics.jobsAwaited, jobs?.awaited ?? 0)
     counters.set(metrics.jobResultBytes, jobs?.resultBytes ?? 0)

@@ -2,7 +2,6 @@
 import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
 import type { ScheduleSupport } from '../../actors/partition/pending/pending.ts'
 import { ConditionAction } from '../../protocol/domain/conditions.ts'
-import { debouncedKickText } from '../../protocol/domain/debounced-kicks.ts'
 import { jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import { PendingStatus } from '../../protocol/domain/pending-status.ts'
 import type { PartitionMetrics } from '../../actors/partition/partition.ts'
@@ -15,8 +14,6 @@ import { RetentionReport, type RetentionReportOptions } from '../../storage/main
 import type { RepairReport } from '../../replication/replica/repair/options.ts'
 import type { RoundOutcome } from '../../storage/log/compaction/round.ts'
 
-/** The shortest time between two log lines about kicks, because a client may kick thousands of jobs one by one. */
-const kickLogPauseMs = 1000
 
 const repairObstacles = {
   'no-copy': 'no other replica has returned the batch; if none is down, see ' +
@@ -51,7 +48,6 @@ export class PartitionReports {
   /** The monotonic time at which a schedule last skipped runs because they were too late. */
   missedAt = 0
   readonly #options: PartitionReportsOptions
-  #kickLoggedAt = -Infinity
 
   constructor (options: PartitionReportsOptions) {
     this.#options = options
@@ -196,13 +192,6 @@ export class PartitionReports {
       { topic, partition },
       'the replica lacks the memory for its backlog, and lets others lead; drain the backlog, or raise the memory limit'
     )
-  }
-
-  debouncedKick (tube: string, count: number): void {
-    const { clock, logger } = this.#options
-    if (clock.monotonicMs() < this.#kickLoggedAt + kickLogPauseMs) return
-    this.#kickLoggedAt = clock.monotonicMs()
-    logger.warn({ tube, problem: debouncedKickText(tube, count) }, 'kicked jobs may be outdated')
   }
 
   schedulerNotLoaded ({ topic, partition }: PartitionSpec, error: unknown): void {

@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { MemberId, TopicId } from '../../base/ids.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
 import { holdsDeadLetters } from '../../protocol/domain/dead-letters.ts'
+import { attemptsIn, durationBounds, durationsIn } from '../../protocol/domain/attempt-figures.ts'
 import { isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import { lacksReplicas, safeReplicas } from '../../protocol/domain/placement/risks.ts'
 import { type ThreadCounters, countersByThread, metrics } from '../../runtime/metrics/metrics.ts'
@@ -15,7 +16,7 @@ import { addTopicMetrics } from '../../runtime/metrics/topic-metrics.ts'
 import { nextTurn, realTimers } from '../../base/host/real-timers.ts'
 import type { Disk, DiskUsage } from '../../storage/disk/disk.ts'
 import { KeyWatchdog } from '../monitor/blocked-keys.ts'
-import { type Counters, sampleBroker, sampleTopics, totalsOf } from '../monitor/counter-samples.ts'
+import { type Counters, quantile, sampleBroker, sampleTopics, totalsOf } from '../monitor/counter-samples.ts'
 import { alertsPerRuleMax, type Watched } from '../monitor/evaluator.ts'
 import { LagTracker, type Offsets, sampleOffsets } from '../monitor/offset-samples.ts'
 import { parseQuotaSubject, sampleQuotas } from '../monitor/quota-samples.ts'
@@ -357,7 +358,7 @@ function followedTubes (listed: TubesListed, alerted: ReadonlySet<string>, waitM
     Math.max(0, omitted + tubes.filter(holds).length - alertsPerRuleMax)
   return {
     // The histories of the brokers are added up, so only the leader's may have the rates.
-    tubes: tubes.filter(({ name }) => alerted.has(name)).map(({ putRate, deletedRate, ...tube }) => tube),
+    tubes: tubes.filter(({ name }) => alerted.has(name)).map(({ putRate, deletedRate, figureRates, ...tube }) => tube),
     omitted: 0,
     omittedBuried: beyond(omittedBuried, ({ buried }) => buried > 0),
     omittedWaiting: beyond(
@@ -386,5 +387,15 @@ function sampleTubes (sample: Sample, seen: SeenTubes | undefined): void {
     sample.set('mayBeOlder.tube', Number(tube.ready > 0 && tube.mayBeOlder === true), name)
     sample.set('tube.put', tube.putRate ?? NaN, name)
     sample.set('tube.deleted', tube.deletedRate ?? NaN, name)
+    if (tube.figureRates === undefined) continue
+    const attempts = attemptsIn(tube.figureRates)
+    for (const outcome of ['completed', 'retried', 'failed', 'stalled'] as const) {
+      sample.set(`tube.${outcome}`, attempts[outcome], name)
+    }
+    for (const duration of ['wait', 'run'] as const) {
+      const counts = Float64Array.from(durationsIn(tube.figureRates, duration).counts)
+      sample.set(`tube.${duration}P50`, quantile(durationBounds, counts, 0.5), name)
+      sample.set(`tube.${duration}P99`, quantile(durationBounds, counts, 0.99), name)
+    }
   }
 }

@@ -1,13 +1,16 @@
 /** Sends the requests that manage the schedules of a cluster's job queue. A schedule's name is unique in its tube. */
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { type FieldName, fieldsFrom, type JobFields, presentFields } from '../../protocol/domain/job-fields.ts'
+import { hasOwnRetries, type OwnRetries, ownRetriesOf } from '../../protocol/domain/job-options.ts'
 import type { Timing } from '../../protocol/domain/schedules/timing.ts'
-import { deniesOtherTube } from '../../protocol/domain/refusal-texts.ts'
+import { deniesOtherTube, ownRetriesFeature } from '../../protocol/domain/refusal-texts.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { scheduleControl } from '../../protocol/apis/schedule-control.ts'
 import { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'
 import { scheduleList } from '../../protocol/apis/schedule-list.ts'
 import { scheduleSet } from '../../protocol/apis/schedule-set.ts'
+import { requireNewBroker } from '../cluster/api-version.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import { check } from '../errors/broker-error.ts'
@@ -28,7 +31,7 @@ import {
 import type { Schedule, ScheduleTick } from './schedule.ts'
 
 /** The job that a schedule adds to the queue each time it runs. */
-export interface ScheduledJob extends JobFields {
+export interface ScheduledJob extends JobFields, OwnRetries {
   readonly tube: string
   readonly body: Uint8Array
   readonly priority: number
@@ -69,7 +72,8 @@ export class JobSchedules {
   ): Promise<JobSchedule> {
     const { body: value, key: jobKey, flow, ...root } = job
     const request = { ...root, ...flow, name, timing, value, jobKey }
-    const { schedules, otherTube } = await this.#request(scheduleSet, 'Write', request)
+    const isNew = [job, ...flow?.descendants ?? []].some(hasOwnRetries)
+    const { schedules, otherTube } = await this.#request(scheduleSet, 'Write', request, isNew && ownRetriesFeature)
     if (otherTube !== '') onNamesake?.(otherTube)
     return describe(schedules[0]!)
   }
@@ -116,11 +120,13 @@ export class JobSchedules {
   async #request<A extends ScheduleApi> (
     api: A,
     right: string,
-    fields: RequestToWrite<A> & { readonly tube: string }
+    fields: RequestToWrite<A> & { readonly tube: string },
+    newFeature?: string | false
   ): Promise<ResponseToRead<A>> {
     const { timeoutMs, username: user } = this.#cluster
     const tokens = retryTokens(timeoutMs)
     return await this.#requests.withLeader(async (connection, isRetry) => {
+      if (newFeature) requireNewBroker(await connection.request(apiVersions, 3, ownSoftware), newFeature)
       const request = { ...fields, retry: tokens(isRetry) }
       const response = await requestExtension(connection, api, request, 'schedules')
       const { errorCode, errorMessage }: SchedulePage = response
@@ -136,7 +142,8 @@ export class JobSchedules {
 
 function jobOf (job: ScheduledJob & Record<FieldName, unknown>): ScheduledJob {
   const { tube, body, priority, ttrMs } = job
-  return { tube, body: Buffer.from(body), priority, ttrMs, ...presentFields(fieldsFrom(({ field }) => job[field])) }
+  const options = { ...presentFields(fieldsFrom(({ field }) => job[field])), ...ownRetriesOf(job) }
+  return { tube, body: Buffer.from(body), priority, ttrMs, ...options }
 }
 
 function describe (entry: ScheduleEntry): JobSchedule {

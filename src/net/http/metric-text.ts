@@ -1,7 +1,7 @@
 /** Formats metrics that have thousands of lines by hand, because prom-client would block the thread for too long. */
 import type { Gauge } from '../../protocol/domain/series.ts'
 
-export const metricHead = (name: string, help: string, type: 'gauge' | 'counter' = 'gauge'): string =>
+export const metricHead = (name: string, help: string, type: 'gauge' | 'counter' | 'histogram' = 'gauge'): string =>
   `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`
 
 /** Escapes a label value for the Prometheus text format. */

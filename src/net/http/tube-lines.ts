@@ -1,5 +1,7 @@
 /** The lines of the job queue's tubes on the metrics page. */
 import type { TubeCounts } from '../../actors/partition/jobs/messages.ts'
+import { attemptsIn, durationBounds, durationsIn } from '../../protocol/domain/attempt-figures.ts'
+import { recordCounts } from '../../protocol/domain/record-states.ts'
 import { escapedLabel, metricHead } from './metric-text.ts'
 
 export interface TubeMetric {
@@ -17,8 +19,13 @@ const tubeMetrics: readonly TubeMetric[] = [
   { name: 'reserved', help: 'Jobs that a worker has reserved', value: ({ reserved }) => reserved },
   { name: 'buried', help: 'Buried jobs, which wait to be kicked', value: ({ buried }) => buried },
   { name: 'blocked', help: 'Jobs that wait for their children', value: ({ blocked = 0 }) => blocked },
-  { name: 'failed', help: 'Jobs that wait for a buried descendant', value: ({ failed = 0 }) => failed },
-  { name: 'done', help: 'Jobs that are kept for their results', value: ({ done = 0 }) => done },
+  {
+    name: 'failed',
+    help: 'Jobs that are buried, wait for a buried descendant, or are kept after failing in a flow',
+    value: tube => tube.buried + recordCounts(tube).failed
+  },
+  { name: 'done', help: 'Completed jobs that are kept', value: tube => recordCounts(tube).done },
+  { name: 'cancelled', help: 'Cancelled jobs that are kept', value: ({ cancelled = 0 }) => cancelled },
   {
     name: 'oldest_ready_seconds',
     help: 'How long the oldest ready job has waited for a worker under the current leader',
@@ -52,7 +59,14 @@ const tubeMetrics: readonly TubeMetric[] = [
     value: ({ limits, heldBy, keysAtLimit }) => keysAtLimit || (limits && Number(heldBy === 'keyConcurrency'))
   },
   { name: 'put_total', help: 'Jobs put', type: 'counter', value: ({ put }) => put },
-  { name: 'deleted_total', help: 'Jobs deleted', type: 'counter', value: ({ deleted }) => deleted },
+  { name: 'deleted_total', help: 'Jobs completed or cancelled', type: 'counter', value: ({ deleted }) => deleted },
+  { name: 'completed_total', help: 'Jobs completed', type: 'counter', value: ({ completed }) => completed },
+  {
+    name: 'cancelled_total',
+    help: 'Jobs cancelled, also by a deletion, a debounced put or keepFailed',
+    type: 'counter',
+    value: ({ deleted, completed = 0 }) => deleted - completed
+  },
   {
     name: 'timeouts_total',
     help: 'Reservations that ended because the worker took too long',
@@ -66,6 +80,32 @@ const tubeMetrics: readonly TubeMetric[] = [
     value: ({ limits, exhausted }) => limits && exhausted
   }
 ]
+
+const durationHelps = [['wait', 'How long jobs were ready before an attempt'], ['run', 'How long attempts took']] as const
+
+/** The lines about attempts, which a tube has from its first one under this leader. */
+function attemptLines (tubes: readonly TubeCounts[]): string {
+  const measured = tubes.flatMap(({ name, figures }) => figures ? [{ label: `tube="${escapedLabel(name)}"`, figures }] : [])
+  let text = metricHead('ringmq_tube_attempts_total', 'Attempts that have ended, by tube and outcome', 'counter')
+  for (const { label, figures } of measured) {
+    for (const [outcome, count] of Object.entries(attemptsIn(figures))) {
+      text += `ringmq_tube_attempts_total{${label},outcome="${outcome}"} ${count}\n`
+    }
+  }
+  for (const [duration, help] of durationHelps) {
+    const name = `ringmq_tube_${duration}_seconds`
+    text += metricHead(name, `${help}, by tube`, 'histogram')
+    for (const { label, figures } of measured) {
+      const { counts, seconds } = durationsIn(figures, duration)
+      let total = 0
+      for (const [bucket, count] of counts.entries()) {
+        text += `${name}_bucket{${label},le="${durationBounds[bucket] ?? '+Inf'}"} ${total += count}\n`
+      }
+      text += `${name}_sum{${label}} ${seconds}\n${name}_count{${label}} ${total}\n`
+    }
+  }
+  return text
+}
 
 export interface ShownTubes {
   readonly tubes: readonly TubeCounts[]
@@ -83,7 +123,7 @@ export function tubeLines ({ tubes, omitted }: ShownTubes): string {
       if (number !== undefined) text += `ringmq_tube_${name}${labels[index]!} ${number}\n`
     }
   }
-  return `${text}${
+  return `${text}${attemptLines(tubes)}${
     metricHead('ringmq_tubes_omitted', 'Tubes that are left out because of metrics.tubes')
   }ringmq_tubes_omitted ${omitted}\n`
 }

@@ -3,6 +3,8 @@
  * file exports is registered in `apis`.
  */
 import { defineApi } from '../api.ts'
+import { attemptOutcomes } from '../domain/attempt-figures.ts'
+import { keyCountNames, recordStates } from '../domain/record-states.ts'
 import {
   childFailurePolicies,
   jobOutcomes,
@@ -11,12 +13,16 @@ import {
   jobStatus,
   keyRateLimits,
   orNull,
+  ownRetries,
   reservedJob,
   retryToken,
   tubeHolds,
   tubeLimits
 } from '../jobs.ts'
-import { array, bool, byteString, int16, int32, int64, oneOf, string, struct } from '../schema.ts'
+import { array, bool, byteString, type Field, int16, int32, int64, oneOf, string, struct } from '../schema.ts'
+
+const countsBy = <Name extends string>(names: readonly Name[]) =>
+  Object.fromEntries(names.map(name => [name, int64()])) as Record<Name, Field<number>>
 
 /**
  * Puts jobs into tubes atomically. The broker responds when they are committed.
@@ -44,7 +50,7 @@ export const jobPut = defineApi({
       body: byteString(),
       /** The fairness key, such as the job's tenant, in up to 200 bytes. Workers are shared fairly among keys. */
       key: string().since(1).or(''),
-      /** How long the job is kept with its result after it has ended, at most seven days. */
+      /** How long the job is kept with its result after it has ended, at most 30 days. */
       keepMs: int64().since(1).or(0),
       /** The index of the job's parent, a later job of this request that waits for it; or -1. */
       parent: int32().since(1).or(-1),
@@ -55,7 +61,10 @@ export const jobPut = defineApi({
       /** Replaces the tube's waiting job that has the same debounce id. Up to 255 bytes. */
       debounceId: string().since(1).tagged(1),
       /** How long the job may stay buried before it is cancelled, or 0 for ever. */
-      keepFailedMs: int64().since(1).tagged(2)
+      keepFailedMs: int64().since(1).tagged(2),
+      /** Refuses the request with DUPLICATE_RESOURCE if the job that has `ownId` still has a body, and that differs. */
+      mustMatch: bool().since(1).tagged(3),
+      ...ownRetries
     }),
     retry: retryToken.tagged(0),
     /**
@@ -151,7 +160,7 @@ export const jobFinish = defineApi({
       retry: retryToken.tagged(5),
       /** No handler has got the released or buried job, so it does not use the tube's rate. */
       isUnstarted: bool().tagged(6),
-      /** The state that the job must have, if any. `blocked` includes `failed`. */
+      /** The state that the job must have, if any. `blocked` includes `failed`. Only `done` deletes a kept job. */
       from: oneOf([undefined, ...jobStates], { ...orNull, first: -1 }).tagged(7),
       /** Whether the released job holds its fairness key for as long as it is delayed. */
       holdKey: bool().tagged(9),
@@ -194,13 +203,21 @@ export const jobFind = defineApi({
     allStates: bool().tagged(0),
     /** Selects the job of `tube` with this idempotency key. */
     ownId: string().tagged(1),
-    /** Examines up to 1,000 unfinished jobs of `tube`, and selects those whose body or last error has the text. */
+    /** Examines the next 1,000 jobs of `tube` by id, and selects those whose value or last error has the text. */
     search: struct({
       text: string(),
       /** If false, only jobs in `state` are searched, and `delayed` also matches `blocked` and `failed` jobs. */
       inAnyState: bool(),
       /** The cursor of the previous response, or empty. */
-      cursor: string()
+      cursor: string(),
+      /** If not empty, the exact states to search, in place of `state` and `inAnyState`. */
+      states: array(oneOf(recordStates, orNull)).or([]).tagged(0),
+      /** Whether jobs that have ended are searched too. */
+      withFinished: bool().tagged(1),
+      /** If not empty, only the jobs with this fairness key are searched. */
+      key: string().tagged(2),
+      /** The most jobs in the response, or 0 for 1,000. */
+      limit: int32().tagged(3)
     }).nullable().tagged(2)
   },
   response: {
@@ -225,12 +242,13 @@ export const jobFind = defineApi({
       kicks: int32(),
       /** The job's body or, if the job is done, its result. */
       body: byteString(),
-      /** Why the last attempt has failed. Like `progress`, it is sent only with the body. */
-      lastError: string().or('').tagged(1),
+      /** The body that a done job was put with, if it is kept. Like `progress`, it is sent only with the body. */
+      value: byteString().nullable().tagged(24),
+      /** When a delayed job is due, and when a buried or done job became so; otherwise 0. */
+      dueMs: int64().tagged(26),
+      endMs: int64().tagged(27),
       progress: byteString().nullable().tagged(4),
       keepMs: int64().tagged(5),
-      /** The id of the job's parent, or 0. */
-      parent: int64().tagged(6),
       children: int32().tagged(7),
       unfinishedChildren: int32().tagged(8),
       /** It is set for every job of a flow. */
@@ -240,17 +258,14 @@ export const jobFind = defineApi({
       resultDropped: bool().tagged(11),
       /** The stack trace of the last error. It is sent only with the body of a job that is selected by its id. */
       stack: string().tagged(14),
-      debounceId: string().tagged(15),
       keepFailedMs: int64().tagged(16),
-      /** The idempotency key. It is sent only with the body. */
-      ownId: string().tagged(17),
-      /** Whether the job is buried, and had a debounce id before. */
-      wasDebounced: bool().tagged(18),
       /** Whether the job is delayed, and keeps the other jobs of its key from starting. */
       holdsKey: bool().tagged(19)
     }).or([]),
     /** The cursor with which the next request continues the search, or empty if the search is complete. */
-    cursor: string().tagged(0)
+    cursor: string().tagged(0),
+    /** Whether the search has obeyed its tagged fields, which 0.7.0 ignores. */
+    isExact: bool().tagged(1)
   }
 })
 
@@ -278,13 +293,13 @@ export const jobTubes = defineApi({
     /** Lists only the names after `after` that contain `search`, in upper or lower case. */
     page: struct({ after: string(), search: string() }).nullable().tagged(3),
     /** Lists the named tube even if only its totals are left. */
-    withEmptied: bool().tagged(4)
+    withEmptied: bool().tagged(4),
+    /** A fairness key whose jobs in the named tube are counted too. */
+    key: string().tagged(5)
   },
   response: {
     ...jobsError,
     kicked: int32().or(0),
-    /** How many of the kicked jobs had a debounce id, and may now run after a newer job with that id. */
-    debounced: int32().tagged(0),
     /** The tubes, which are listed only if the request neither kicks nor pauses. */
     tubes: array({
       name: string(),
@@ -326,7 +341,14 @@ export const jobTubes = defineApi({
       /** The size of the jobs' bodies and results before compression. */
       bytes: int64().or(-1).tagged(8),
       /** The part of `deleted` that workers have completed. */
-      completed: int64().or(-1).tagged(9)
+      completed: int64().or(-1).tagged(9),
+      /** The parts of `done` that were cancelled, and that have ended as failed in a flow. */
+      cancelled: int64().tagged(10),
+      givenUp: int64().tagged(11),
+      /** The attempts that have ended since the election of the current leader, by outcome. */
+      attempts: struct(countsBy(attemptOutcomes)).nullable().tagged(12),
+      /** The jobs of the request's `key`, by their exact state. `givenUp` is the part of `failed` that has ended. */
+      ofKey: struct(countsBy(keyCountNames)).nullable().tagged(13)
     }).or([]),
     /** The number of tubes that `limit` left out. */
     omitted: int32().or(0),

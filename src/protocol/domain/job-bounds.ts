@@ -19,6 +19,7 @@ export const jobBounds = {
   flowJobsMax: 10_000,
   flowBytesMax: 24 * 2 ** 20,
   childrenMax: 1000,
+  retriesMax: 1000,
   /** The maximum depth of a flow (a tree of dependent jobs), counted in jobs from the root to a leaf. */
   flowDepthMax: 100,
   ratePeriodMsMax: 24 * 3_600_000,

@@ -52,23 +52,23 @@ export const jobFields = [
     field: 'keepMs',
     kind: 'duration',
     min: 0,
-    max: 7 * dayMs,
+    max: 30 * dayMs,
     isInherited: false,
     storage: 'results',
-    problem: ms => `a job cannot be kept for ${ms} ms; the limit is seven days`,
+    problem: ms => `a job cannot be kept for ${ms} ms; the limit is 30 days`,
     help: {
-      put: 'keep the job with its result for this long after it is done, up to 7d',
-      schedule: 'keep each job with its result for this long, up to 7d',
+      put: 'keep the job with its result for this long after it is done, up to 30d',
+      schedule: 'keep each job with its result for this long, up to 30d',
       http: 'the job is kept this long with its result'
     },
-    form: { label: 'Keep the result for', placeholder: 'Not at all', hint: 'Such as 1h; at most 7d.' }
+    form: { label: 'Keep the result for', placeholder: 'Not at all', hint: 'Such as 1h; at most 30d.' }
   },
   {
     name: 'keepFailed',
     field: 'keepFailedMs',
     kind: 'duration',
-    // 0 could mean "cancel at once" or "keep for ever".
-    min: 1,
+    // Stored formats take 0 for none, so a user's 0 is stored as 1.
+    min: 0,
     max: 365 * dayMs,
     isInherited: true,
     storage: 'control',
@@ -107,8 +107,8 @@ export function fieldsFrom<Unset = undefined> (
 }
 
 /** Leaves out the fields that a job does not have. */
-export const presentFields = (fields: JobFields): JobFields =>
-  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined))
+export const presentFields = <Fields extends object>(fields: Fields): Partial<Fields> =>
+  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Partial<Fields>
 
 /** Builds an object with a property for each option, under the name that users know. */
 export const byOption = <T>(valueOf: (field: JobField) => T): Record<OptionName, T> =>

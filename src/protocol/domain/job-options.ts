@@ -2,7 +2,14 @@
 import { jobBounds } from './job-bounds.ts'
 import { jobFields, type JobFields } from './job-fields.ts'
 
-export interface JobOptions extends JobFields {
+/** The settings of a job that outrank those of its worker. Both may be 0. */
+export interface OwnRetries {
+  readonly retries?: number | undefined
+  /** The wait after the first failure. */
+  readonly backOffMs?: number | undefined
+}
+
+export interface JobOptions extends JobFields, OwnRetries {
   /** The index of the job's parent in the list of jobs that are added together. */
   readonly parent?: number | undefined
   readonly onChildFailure?: 'fail' | 'run' | undefined
@@ -23,9 +30,18 @@ interface Subtree {
   depth: number
 }
 
+export const hasOwnRetries = (job: OwnRetries): boolean => job.retries !== undefined || job.backOffMs !== undefined
+
+/** Reads the fields of a request or response, in which -1 means none. */
+export const ownRetriesOf = ({ retries = -1, backOffMs = -1 }: OwnRetries): OwnRetries => ({
+  ...retries !== -1 && { retries },
+  ...backOffMs !== -1 && { backOffMs }
+})
+
 export function hasOptions (job: JobOptions): boolean {
   for (const { field } of jobFields) if (job[field] !== undefined) return true
-  return job.parent !== undefined || job.onChildFailure !== undefined || job.debounceId !== undefined
+  return job.parent !== undefined || job.onChildFailure !== undefined || job.debounceId !== undefined ||
+    hasOwnRetries(job)
 }
 
 /** Validates jobs that are added in one request. Returns an error message, or undefined if they are valid. */
@@ -58,7 +74,9 @@ function problemOfOptions (job: JobOptions): string | undefined {
     const size = typeof value === 'string' ? Buffer.byteLength(value) : value
     if (size < 0 || size > max) return problem(size)
   }
-  return undefined
+  const { retries = 0, backOffMs = 0 } = job
+  if (retries < 0 || retries > jobBounds.retriesMax) return `a job may have 0 to ${jobBounds.retriesMax} retries`
+  return backOffMs < 0 || backOffMs > 2 ** 52 ? `a job cannot have a back-off of ${backOffMs} ms` : undefined
 }
 
 function problemOfDebounce ({ debounceId, ownId, parent }: CheckedJob, { children }: Subtree): string | undefined {

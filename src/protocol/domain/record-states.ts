@@ -17,3 +17,26 @@ export const recordStates = [
  * includes the buried jobs.
  */
 export type RecordState = typeof recordStates[number]
+
+/** The number of jobs in each exact state. */
+export type RecordCounts = Record<RecordState, number>
+
+/** A fairness key's counts also have `givenUp`, the part of `failed` that has ended. */
+export const keyCountNames = [...recordStates, 'givenUp'] as const
+export type CountsOfKey = Record<typeof keyCountNames[number], number>
+
+/** Returns the exact state of a job that a broker has described. */
+export const exactState = (
+  { state, outcome = 'completed' }: {
+    readonly state: Exclude<RecordState, 'cancelled'>
+    readonly outcome?: 'completed' | 'failed' | 'cancelled' | undefined
+  }
+): RecordState => state !== 'done' || outcome === 'completed' ? state : outcome
+
+/** Returns the exact counts of a broker's tube, whose `done` includes the jobs that were cancelled or given up. */
+export function recordCounts (tube: Readonly<Partial<Record<RecordState | 'givenUp', number>>>): RecordCounts {
+  const { delayed = 0, blocked = 0, ready = 0, reserved = 0, buried = 0, failed = 0, done = 0 } = tube
+  const { cancelled = 0, givenUp = 0 } = tube
+  const completed = done - cancelled - givenUp
+  return { delayed, blocked, ready, reserved, buried, failed: failed + givenUp, done: completed, cancelled }
+}

@@ -102,3 +102,11 @@ export function unsuitedTopicIn (text: Text): { name: string, others: number } |
   const [, name, others = 0] = /^the defaults do not suit topic ([^ :]+)(?: and (\d+) more)?:/.exec(text ?? '') ?? []
   return name === undefined ? undefined : { name, others: Number(others) }
 }
+
+export const otherValueText = (tube: string, idempotencyKey: string): string =>
+  `a job of ${JSON.stringify(tube)} has the idempotency key ${JSON.stringify(idempotencyKey)} and another value, so ` +
+  'nothing was stored; use another key, add to keep the first value, or debounceId to keep the last'
+
+/** Explains the refusal of something that 0.7.0 cannot do. */
+export const needsUpgradeText = (what: string): string => `upgrade all brokers to use ${what}`
+export const ownRetriesFeature = "a job's own retries and backOff"

@@ -59,7 +59,15 @@ export const seriesKinds = {
   'tube.buried': max('count', 'Buried jobs'),
   'tube.oldestReady': max('seconds', 'How long the oldest ready job has waited for a worker under the current leader'),
   'tube.put': sum('count/s', 'Jobs put'),
-  'tube.deleted': sum('count/s', 'Jobs completed or deleted')
+  'tube.deleted': sum('count/s', 'Jobs completed or deleted'),
+  'tube.completed': sum('count/s', 'Attempts that completed their jobs'),
+  'tube.retried': sum('count/s', 'Attempts that failed, and whose jobs run again'),
+  'tube.failed': sum('count/s', 'Attempts that failed for good'),
+  'tube.stalled': sum('count/s', 'Attempts that lost their workers or exceeded their time to run'),
+  'tube.waitP50': max('seconds', 'Median time for which a job was ready before it started'),
+  'tube.waitP99': max('seconds', '99th percentile of the time for which a job was ready before it started'),
+  'tube.runP50': max('seconds', 'Median time of an attempt'),
+  'tube.runP99': max('seconds', '99th percentile of the time of an attempt')
 } as const satisfies Record<`${SeriesScope}.${string}`, SeriesKind>
 
 export type SeriesName = keyof typeof seriesKinds

@@ -18,6 +18,7 @@ export const sharedLimits = {
   reserved_jobs: 'reserved jobs',
   waiting_reserves: 'waiting reserves',
   fairness_keys: 'the fairness keys of jobs',
+  kept_job_keys: 'the idempotency keys of finished jobs',
   debounce_ids: 'the debounce ids of jobs',
   job_key_bytes: 'the size of the idempotency keys of jobs',
   limited_tubes: 'tubes with limits',

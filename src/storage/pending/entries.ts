@@ -35,7 +35,16 @@ export const joinedFlag = 1
 export const transactionFlag = 2
 
 /** The bit flags that say which fields of a pending message or job a `change` entry updates. */
-export const Changed = { due: 1, state: 2, priority: 4, attempts: 8, token: 16, crashes: 32 } as const
+export const Changed = {
+  due: 1,
+  state: 2,
+  priority: 4,
+  attempts: 8,
+  token: 16,
+  crashes: 32,
+  /** Removes a job's idempotency key. It has no value. */
+  noKey: 64
+} as const
 
 export interface Columns {
   /** The due time, in milliseconds since 1970. */

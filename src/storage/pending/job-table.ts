@@ -122,6 +122,10 @@ export class JobTable {
     this.#idempotencyKeys.add(slot, this.#arrays.tubes[slot]!, idempotencyKey)
   }
 
+  removeKey (slot: number): void {
+    this.#idempotencyKeys.remove(slot)
+  }
+
   remove (slot: number): void {
     this.#idempotencyKeys.remove(slot)
     this.#crashes[slot] = 0

@@ -60,7 +60,7 @@ export function firstHalves (
  * Keeps the `limit` items that sort first among all that are added. It sorts and drops the excess only when it holds
  * twice that many, so adding an item usually costs one comparison.
  */
-class First {
+export class First {
   readonly #limit: number
   readonly #isBefore: (a: number, b: number) => boolean
   #slots: number[] = []

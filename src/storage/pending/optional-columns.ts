@@ -34,6 +34,16 @@ const numberTags = {
   onChildFailure: 15,
   /** How a done job has ended. */
   outcome: 16,
+  /** 1 for a done job whose body is still its value. Otherwise the body is its result, or empty. */
+  hasValue: 17,
+  /** When a job with `keepMs` was put, which outlasts its value, and when its latest attempt began. */
+  putMs: 18,
+  startMs: 19,
+  /** A job's own number of retries, and its wait after the first failure. Both are stored plus one. */
+  retries: 40,
+  backOffMs: 41,
+  /** The id of the replaced job whose place among the ready jobs a debounced job has taken. */
+  place: 42,
   /** The time for which a schedule's last run was scheduled. */
   lastTickMs: 20,
   /** 1 for a job that a schedule has put. Its idempotency key contains the scheduled time of that run. */
@@ -49,7 +59,7 @@ const numberTags = {
   pack: 26,
   /** How long a job may stay buried. */
   keepFailedMs: 32,
-  /** 1 for a job that has lost its debounce id at its burial. */
+  /** 1 for a job that has lost its debounce id at its burial. Only earlier versions wrote it. */
   wasDebounced: 44,
   /** How often a job's handler has postponed it. */
   postponements: 52,

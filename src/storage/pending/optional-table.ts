@@ -54,6 +54,16 @@ export class OptionalTable {
     const column = this.#columns[columnTags[name]]
     return column?.texts!.text(column.values.get(slot)) ?? ''
   }
+  /** Returns the number that stands for a slot's string until the slot changes, or 0 if it has none. */
+  textNumber (slot: number, name: TextColumn): number {
+    return this.#columns[columnTags[name]]?.values.get(slot) ?? 0
+  }
+  /** Returns a string's number, how many slots have it, and a fast test for those; undefined if there are none. */
+  findText (name: TextColumn, text: string) {
+    const column = this.#columns[columnTags[name]]
+    const found = column?.texts!.find(text)
+    return found && { ...found, isIn: (slot: number): boolean => column!.values.get(slot) === found.number }
+  }
   /** Returns the number of distinct strings in a column. */
   textCount (name: TextColumn): number {
     return this.#columns[columnTags[name]]?.texts!.count ?? 0

@@ -41,14 +41,16 @@ export const SlotState = {
   condition: 10,
   /** A schedule of messages or jobs. Its due time is that of its next run. */
   schedule: 11,
-  /** A finished job. The body holds the job's result, and the due time says when the result expires. */
+  /** A finished job, which expires at its due time. The column `hasValue` says what its body is. */
   done: 12,
   /** A slot that stores a tube's rate and concurrency limits. */
   limits: 13,
   /** The stored response to a call, so that a retry does not take effect twice. It expires at its due time. */
   receipt: 14,
   /** What a fairness key has used of a slow key rate. Its allowance is whole at the due time. */
-  keyUsage: 15
+  keyUsage: 15,
+  /** The result of a done job that has kept its value as its body. */
+  result: 16
 } as const
 export type SlotState = typeof SlotState[keyof typeof SlotState]
 

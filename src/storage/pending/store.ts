@@ -308,6 +308,7 @@ export class PendingStore {
     if ((which & Changed.attempts) !== 0) slots.setRare(slot, { attempts })
     if ((which & Changed.token) !== 0) slots.setRare(slot, { token })
     if ((which & Changed.crashes) !== 0) slots.jobs?.change(slot, { crashes })
+    if ((which & Changed.noKey) !== 0) slots.jobs?.removeKey(slot)
     if (optional !== undefined) slots.optional.change(slot, optional)
     this.watcher?.set(slot)
   }

@@ -164,6 +164,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
             transactionTimeoutMsMax: 900_000,
             delaysByHeaders: options.delays === true,
             forwardsConditions: false,
+            hasNewLevel: options.holdsJobs === true,
             dedup: options.dedup,
             waitingCodec: partitionConfig(brokerConfig(), more).waitingCodec,
             delayMsMax: Infinity,

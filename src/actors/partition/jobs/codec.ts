@@ -39,8 +39,9 @@ const bytesUnlessEmpty = optional(bytes, value => `${value}?.length > 0`)
 const caller = optional(struct<JobCaller>({ principal: text, host: text, listener: text }))
 const retry = optional(struct<RetryToken>({ sender: text, sequence: float64, ageMs: float64, timeoutMs: float64 }))
 const job = { tube: text, priority: float64, ttrMs: float64, body: bytes }
+const ownRetries = { retries: optional(int32), backOffMs: optional(float64) }
 
-const newJob = sparseStruct<NewJob, keyof JobOptions | 'trace'>(
+const newJob = sparseStruct<NewJob, keyof JobOptions | 'trace' | 'mustMatch'>(
   { ...job, delayMs: float64, ownId: text },
   {
     key: optional(text),
@@ -49,20 +50,31 @@ const newJob = sparseStruct<NewJob, keyof JobOptions | 'trace'>(
     parent: numberUnlessZero,
     onChildFailure: optional(oneOf('fail', 'run')),
     keepFailedMs: numberUnlessZero,
-    debounceId: optional(text)
+    debounceId: optional(text),
+    ...ownRetries,
+    mustMatch: optional(flag)
   }
 )
 
-const claimedJob = struct<ClaimedJob>({
+const usualClaim = {
   ...job,
   id: float64,
   attempts: int32,
   crashes: optional(int32),
+  putMs: numberUnlessZero,
+  startMs: numberUnlessZero
+}
+const claimedJob = sparseStruct<ClaimedJob, Exclude<keyof ClaimedJob, keyof typeof usualClaim>>(usualClaim, {
   postponements: optional(int32),
-  keepsResult: flag,
+  keepsResult: optional(flag),
   key: optional(text),
   trace: optional(text),
-  runKey: optional(text)
+  runKey: optional(text),
+  ownId: optional(text),
+  debounceId: optional(text),
+  parent: numberUnlessZero,
+  lastError: optional(text),
+  ...ownRetries
 })
 
 const status = struct<JobStatus>({

@@ -30,8 +30,8 @@ export interface AllDependencies extends QueueHost {
   readonly time: QueueTime
   /** Returns the monotonic deadline of a reservation that begins now. */
   readonly deadlineOf: (slot: number) => number
-  /** Logs that buried jobs which had a debounce id were kicked. beanstalkd's responses have no room to say so. */
-  readonly onDebouncedKick: (tube: string, count: number) => void
+  /** Whether all brokers can read what this version newly stores. */
+  readonly hasNewLevel: () => boolean
   readonly responses: JobResponses
   readonly entries: JobEntries
   readonly bodies: JobBodies

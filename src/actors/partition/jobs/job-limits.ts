@@ -19,9 +19,13 @@ export interface JobLimits {
   readonly idempotencyKeysBytesMax: number
   /** The maximum total size of new jobs that are not committed yet. */
   readonly putsBytesMax: number
-  /** The most finished jobs to keep (not counting those that a flow needs), and the most bytes of all results. */
+  /** The most finished jobs to keep, not counting those that a flow needs or that hold an idempotency key. */
   readonly resultsMax: number
+  /** Once this many finished jobs hold an idempotency key, new jobs that would keep one are refused. */
+  readonly keptKeysMax: number
+  /** The most bytes of all results, and of the values of all finished jobs. */
   readonly resultsBytesMax: number
+  readonly valuesBytesMax: number
   /** The maximum memory for the jobs' progress reports, and for the error messages of their last failed attempts. */
   readonly progressBytesMax: number
   readonly errorsBytesMax: number
@@ -56,7 +60,9 @@ export function jobLimitsOf (heapBytes = 2 ** 31): JobLimits {
     idempotencyKeysBytesMax: 512 << 20,
     putsBytesMax: 128 << 20,
     resultsMax: 1_000_000,
+    keptKeysMax: Math.max(1_000_000, Math.floor(heapBytes / 512)),
     resultsBytesMax: 1 << 30,
+    valuesBytesMax: 1 << 30,
     progressBytesMax: 64 << 20,
     errorsBytesMax: Math.min(64 << 20, heapBytes / 16),
     stacksBytesMax: Math.min(jobBounds.stacksBytesMax, heapBytes / 16),

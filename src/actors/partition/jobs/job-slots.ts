@@ -2,6 +2,7 @@
 import { type FieldName, fieldsFrom } from '../../../protocol/domain/job-fields.ts'
 import { hasOptions } from '../../../protocol/domain/job-options.ts'
 import { runTrace } from '../../../protocol/domain/schedules/run-trace.ts'
+import { bodyHeadBytes } from '../../../storage/pending/body.ts'
 import type { OptionalColumns } from '../../../storage/pending/optional-columns.ts'
 import { type PendingSlots, SlotState } from '../../../storage/pending/slots.ts'
 import type { JobOutcome, NewJob } from './messages.ts'
@@ -25,9 +26,9 @@ export function isJob (slots: PendingSlots, slot: number): boolean {
     state === SlotState.done
 }
 
-/** Counts the records, except for receipts and the usage of keys, which have limits of their own. */
+/** Counts the records, except for receipts, results and the usage of keys, which have limits of their own. */
 export const chargedSlots = (slots: PendingSlots): number =>
-  slots.count - slots.countIn(SlotState.receipt) - slots.countIn(SlotState.keyUsage)
+  slots.count - slots.countIn(SlotState.receipt) - slots.countIn(SlotState.result) - slots.countIn(SlotState.keyUsage)
 
 /** Returns whether the job completed, failed or was cancelled, or undefined if it has not ended. */
 export function outcomeOf ({ optional }: PendingSlots, slot: number): JobOutcome | undefined {
@@ -39,9 +40,33 @@ export function outcomeOf ({ optional }: PendingSlots, slot: number): JobOutcome
 export const isResultDropped = ({ optional }: PendingSlots, slot: number): boolean =>
   optional.number(slot, 'outcome') === StoredOutcome.resultDropped
 
-/** Whether the job is buried and had a debounce id, so that a kick may run it after a newer job with that id. */
-export const wasDebounced = (slots: PendingSlots, slot: number): boolean =>
-  slots.state(slot) === SlotState.buried && slots.optional.number(slot, 'wasDebounced') === 1
+/** Whether the job's body is the value that it was put with. */
+export const hasValue = (slots: PendingSlots, slot: number): boolean =>
+  slots.state(slot) !== SlotState.done || slots.optional.number(slot, 'hasValue') === 1
+
+/** Returns the id of the slot for a job's result. These ids are apart from those of all other records. */
+export const resultIdOf = (jobId: number): number => 2 ** 52 + 2 ** 51 + 2 ** 50 + jobId
+
+/** Returns the slot whose body is a job's result, which may be the job's own, or -1 if there is none. */
+export function resultSlotOf (slots: PendingSlots, slot: number): number {
+  if (slots.state(slot) !== SlotState.done) return -1
+  const apart = slots.find(resultIdOf(slots.id(slot)))
+  return apart !== -1 || hasValue(slots, slot) ? apart : slot
+}
+
+const payloadBytesOf = (slots: PendingSlots, slot: number): number => slots.bodyBytes(slot) - bodyHeadBytes
+
+export const valueBytesOf = (slots: PendingSlots, slot: number): number =>
+  hasValue(slots, slot) ? payloadBytesOf(slots, slot) : 0
+
+export function resultBytesOf (slots: PendingSlots, slot: number): number {
+  const result = resultSlotOf(slots, slot)
+  return result === -1 ? 0 : payloadBytesOf(slots, result)
+}
+
+/** Returns when a buried or done job became so. */
+export const endMsOf = (slots: PendingSlots, slot: number): number =>
+  slots.due(slot) - (slots.state(slot) === SlotState.done ? slots.optional.number(slot, 'keepMs') : 0)
 
 /** Whether the job's result may be stored, so that its worker should send one. */
 export const keepsResult = ({ optional }: PendingSlots, slot: number): boolean =>
@@ -61,11 +86,25 @@ export function runOf (slots: PendingSlots, slot: number): { runKey: string, tra
 /**
  * Returns the optional fields to store with a new job, or undefined if it has no options and is in no flow.
  * @param parent  the id of the job's parent, or 0
+ * @param putMs  the time of the put, or 0 if it must not be stored yet
  */
-export function optionalColumnsOf (job: NewJob, parent: number, isInFlow: boolean): OptionalColumns | undefined {
+export function optionalColumnsOf (
+  job: NewJob,
+  parent: number,
+  isInFlow: boolean,
+  putMs: number
+): OptionalColumns | undefined {
   const { debounceId, onChildFailure = 'fail' } = job
   if (!isInFlow && !hasOptions(job)) return undefined
   const hasPolicy = isInFlow || job.onChildFailure !== undefined
   const fields: Pick<OptionalColumns, FieldName> = fieldsFrom(({ field }) => job[field])
-  return { ...fields, parent, onChildFailure: hasPolicy ? StoredPolicy[onChildFailure] : 0, debounceId }
+  return {
+    ...fields,
+    parent,
+    onChildFailure: hasPolicy ? StoredPolicy[onChildFailure] : 0,
+    debounceId,
+    putMs: fields.keepMs && putMs,
+    retries: (job.retries ?? -1) + 1,
+    backOffMs: (job.backOffMs ?? -1) + 1
+  }
 }

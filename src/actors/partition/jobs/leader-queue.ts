@@ -90,7 +90,6 @@ export interface JobSettings {
   readonly hasManualClock?: boolean | undefined
   /** Checks the ACLs on tubes. Undefined if security is off. */
   readonly tubeRights?: TubeRights | undefined
-  readonly onDebouncedKick?: ((tube: string, count: number) => void) | undefined
 }
 
 export interface LeaderQueueOptions
@@ -147,7 +146,6 @@ export class LeaderQueue {
   constructor (options: LeaderQueueOptions, busy: BusySlots, time: QueueTime, host: QueueHost) {
     const { replica, reads, state, limits, stateMemory } = options
     const jobLimits = followMemory(options.jobLimits ?? jobLimitsOf(), stateMemory)
-    const { onDebouncedKick = () => {} } = options
     this.#replica = replica
     this.#busy = busy
     const tables = this.#tables
@@ -168,7 +166,7 @@ export class LeaderQueue {
       jobLimits,
       tables,
       time,
-      onDebouncedKick,
+      hasNewLevel: () => limits().hasNewLevel === true,
       deadlineOf: slot => time.now + tables.slots.jobs!.ttrMs(slot),
       access: this.#access,
       entries: this.#entries,
@@ -194,7 +192,8 @@ export class LeaderQueue {
     const statuses = new Statuses({ ...shared, results })
     const waiters: Waiters = this.#waiters = new Waiters({ ...shared, statuses })
     const usableBytes = () => stateMemory?.usableBytes?.() ?? Infinity
-    const views = this.#views = new JobViews({ ...shared, results, statuses, usableBytes })
+    const processDue = this.#processDue.bind(this)
+    const views = this.#views = new JobViews({ ...shared, state, statuses, usableBytes, processDue })
     const refund: LimitSlots['refund'] = (tube, chargedAt) => limitSlots.refund(tube, chargedAt)
     const holds = this.#holds = new InheritedHolds(shared)
     const changes = this.#changes = new JobChanges({ ...shared, results, waiters, holds, refund })
@@ -222,8 +221,7 @@ export class LeaderQueue {
       limitSlots,
       keyUsages
     })
-    const processDue = this.#processDue.bind(this)
-    this.#commands = new JobCommands({ ...shared, inherited, claims, changes, receipts, statuses, processDue })
+    this.#commands = new JobCommands({ ...shared, inherited, claims, changes, receipts, results, statuses, processDue })
     const kicks = new Kicks({ ...shared, changes, placement })
     this.#handlers = {
       ...this.#commands.handlers,
@@ -279,6 +277,7 @@ export class LeaderQueue {
     this.#tables.tubes = new Tubes(this.#tables.slots, {
       heldAs: slot => flows.heldAs(slot) ?? debounces.heldAs(slot),
       accountsOf: this.quotas.accountsOf,
+      placeOf: slot => debounces.placeOf(slot),
       now: this.#keysNow,
       keyUsageChanged: (key, tube) => this.#keyUsages.changed(key, tube),
       keyOpened: tube => this.#claims.capacityFreed(tube)

@@ -30,6 +30,7 @@ import { Operation } from '../../../protocol/domain/acl.ts'
 import { isTubeName, jobBounds } from '../../../protocol/domain/job-bounds.ts'
 import { type FieldName, keyBytesMax } from '../../../protocol/domain/job-fields.ts'
 import { problemOfJobs } from '../../../protocol/domain/job-options.ts'
+import { type CountsOfKey, keyCountNames, recordStates } from '../../../protocol/domain/record-states.ts'
 import { type Declared, fallibleReply, type ReplyRow, request } from '../../../replication/replica/declared.ts'
 import type { Message, Outbox, Reply, ReplyTo } from '../../../runtime/actor.ts'
 
@@ -107,6 +108,10 @@ const isNewJob = jobShapeOf({
   /** How long the job may stay buried (set aside as failed) before it is cancelled. It is never 0. */
   keepFailedMs: optional(isId),
   debounceId: optional(isText),
+  retries: optional(isCount),
+  backOffMs: optional(isCount),
+  /** Whether the put fails if the job that has the idempotency key has another value. */
+  mustMatch: optional(isBoolean),
   /** The producer's trace context. The leader drops it if the memory for traces is used up. */
   trace: optional(textUpTo(jobBounds.traceBytesMax))
 })
@@ -128,6 +133,18 @@ const claimedJobFields = {
   /** Set if a schedule created the job: the schedule's name and the time of the run, in the form `NAME@TIME`. */
   runKey: optional(isText),
   trace: optional(isText),
+  /** The idempotency key. A lookup gets it only on request. */
+  ownId: optional(isText),
+  debounceId: optional(isText),
+  /** The id of the job's parent. */
+  parent: optional(isCount),
+  /** Why the last attempt has failed. A lookup gets it only with the body. */
+  lastError: optional(isText),
+  retries: optional(isCount),
+  backOffMs: optional(isCount),
+  /** When the job was put, and when its latest attempt began. Each is 0 or absent if it is not known. */
+  putMs: optional(isAmount),
+  startMs: optional(isAmount),
   /** The job's payload. The buffer is reused after this event loop turn, so copy the bytes to keep them. */
   body: isBytes
 }
@@ -137,7 +154,12 @@ const isSearchStep = shapeOf({
   text: isText,
   inAnyState: isBoolean,
   /** Where the search continues: the cursor from the previous response, or '' to start from the beginning. */
-  cursor: isText
+  cursor: isText,
+  /** The remaining fields are as in the request `jobFind`. Other brokers never send them. */
+  states: optional(listOf(oneOf(...recordStates), listMax)),
+  withFinished: optional(isBoolean),
+  key: optional(isText),
+  limit: optional(isCount)
 })
 
 export type SeenJob = Guarded<typeof isSeenJob>
@@ -163,22 +185,19 @@ const isSeenJob = jobShapeOf({
   releases: isCount,
   buries: isCount,
   kicks: isCount,
-  /** Why the last attempt has failed. Like the body, it is sent only on request. */
-  lastError: optional(isText),
   /** The stack trace of `lastError`. It is sent only if the request names the job's id and asks for the body. */
   stack: optional(isText),
-  debounceId: optional(isText),
-  /** The idempotency key. It is sent only on request. */
-  ownId: optional(isText),
-  wasDebounced: optional(isBoolean),
+  /** When a delayed job is due, and when a buried or done job became so. */
+  dueMs: optional(isAmount),
+  endMs: optional(isAmount),
+  /** The payload of a done job, if it is kept and requested. The buffer is reused; copy the bytes to keep them. */
+  value: optional(isBytes),
   /** Present only while the job holds its key. */
   holdsKey: optional(isBoolean),
   keepFailedMs: optional(isCount),
   /** The progress that the worker reported, sent only on request. The buffer is reused; copy the bytes to keep them. */
   progress: optional(isBytes),
   keepMs: optional(isCount),
-  /** The id of the job's parent. */
-  parent: optional(isCount),
   /** The number of the job's children that still exist, and of those that are not done. */
   children: optional(isCount),
   unfinishedChildren: optional(isCount),
@@ -247,6 +266,11 @@ const isTubeCounts = shapeOf({
   blocked: optional(isCount),
   failed: optional(isCount),
   done: optional(isCount),
+  /** The parts of `done` that were cancelled, and that have ended as failed in a flow. */
+  cancelled: optional(isCount),
+  givenUp: optional(isCount),
+  /** The jobs of the request's fairness key. */
+  ofKey: optional((value): value is CountsOfKey => keyCountNames.every(name => isCount(Object(value)[name]))),
   /** The size of the bodies and results. */
   bytes: optional(isCount),
   /** Absent if the tube has no limits. */
@@ -277,12 +301,15 @@ const isTubeCounts = shapeOf({
   exhausted: optional(isCount),
   /** The part of `deleted` that workers have completed. */
   completed: optional(isCount),
+  /** See attempt-figures.ts. Absent until this leader has had an attempt in the tube. */
+  figures: optional(listOf(isAmount, listMax)),
   /** The length of the current pause, or 0 if the tube is not paused. */
   pauseMs: isAmount,
   pauseLeftMs: isAmount,
-  /** Only a survey has the next three. The rates are jobs per second. */
+  /** Only a survey has the next four. The rates are per second. */
   putRate: optional(isAmount),
   deletedRate: optional(isAmount),
+  figureRates: optional(listOf(isAmount, listMax)),
   /** Whether the oldest ready job may also have waited under the previous leader. */
   mayBeOlder: optional(isBoolean)
 })
@@ -338,7 +365,7 @@ const jobDone = fallibleReply(
     isCancelled: optional(isBoolean)
   }
 )
-const jobsKicked = fallibleReply('jobs-kicked', { count: 0 }, { count: isCount, debounced: optional(isCount) })
+const jobsKicked = fallibleReply('jobs-kicked', { count: 0 }, { count: isCount })
 const jobFound = fallibleReply(
   'job-found',
   { jobs: [] },
@@ -456,7 +483,7 @@ export const jobRequests = {
    * | token | the job must be |
    * |---|---|
    * | above 0 | reserved with this token |
-   * | 0 | not reserved; to make it ready it must be delayed or buried |
+   * | 0 | not reserved; to make it ready it must be delayed or buried; it may be done only if `from` says so |
    */
   'finish-job': jobRequest(jobDone, 'by-leader', 'repeatable', {
     id: isCount,
@@ -548,7 +575,7 @@ export const jobRequests = {
     withOwnId: optional(isBoolean),
     /** Selects the tube's job with this idempotency key, in any state. */
     ownId: optional(isText),
-    /** Searches the tube's unfinished jobs for a text, one page per request. `limit` is then ignored. */
+    /** Searches the tube's jobs by ascending id, one page per request. `limit` is then ignored. */
     search: optional(isSearchStep),
     caller
   }),
@@ -614,6 +641,8 @@ export const jobRequests = {
     survey: optional(isTubeSurvey),
     /** Whether the named tube is listed even if only its totals are left. Other brokers never send it. */
     withEmptied: optional(isBoolean),
+    /** A fairness key whose jobs in the named tube are counted too. Other brokers never send it. */
+    key: optional(isText),
     caller
   })
 }

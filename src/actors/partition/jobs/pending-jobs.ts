@@ -142,10 +142,6 @@ export class PendingJobs extends Pending {
     placement.shrunk()
   }
 
-  protected override corrected (slot: number): void {
-    this.#queue.placement.corrected(slot)
-  }
-
   protected scheduleRuns (): JobRuns {
     return this.#queue.runs
   }

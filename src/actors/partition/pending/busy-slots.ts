@@ -20,6 +20,9 @@ export class BusySlots {
   get count (): number {
     return this.#slots.size
   }
+  get all (): number[] {
+    return this.#slots.keys()
+  }
 
   has (slot: number): boolean {
     return this.#slots.get(slot) !== undefined

@@ -37,6 +37,7 @@ export function statusOf (slots: PendingSlots, slot: number, state = slots.state
     case SlotState.limits:
     case SlotState.receipt:
     case SlotState.keyUsage:
+    case SlotState.result:
       return undefined
   }
 }

@@ -76,8 +76,8 @@ export class JumpDelays {
     return Math.min(this.#ends.get(slot) + this.#offsetMs - slots.due(slot), Math.max(0, jumpMs))
   }
 
-  /** On the leader, writes the next batch of new due times. Calls `corrected` as the store applies each. */
-  correct (replica: PendingReplica, busy: BusySlots, corrected: (slot: number) => void, out: Outbox): void {
+  /** On the leader, writes the next batch of new due times. */
+  correct (replica: PendingReplica, busy: BusySlots, out: Outbox): void {
     if (this.#awaited > 0 || this.#next === Infinity || !replica.canAppend) return
     const [slots, time, entries] = [this.slots, this.#time, new EntryWriter(this.slots.jobs !== undefined)]
     while (this.#next < slots.end && this.#awaited < correctionLimits.batchSlotsMax) {
@@ -88,8 +88,7 @@ export class JumpDelays {
       this.#awaited++
       busy.wait(slot, () => {
         this.#awaited--
-        if (isFree) corrected(slot)
-        else this.#check(slot)
+        if (!isFree) this.#check(slot)
       })
     }
     if (this.#awaited === 0) this.#next = time.heldAtMs = Infinity

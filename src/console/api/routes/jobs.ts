@@ -78,7 +78,8 @@ export const jobRoutes = [
     await explainDenial(context, 'Read', 'tube', tube)
     if (!await hasQueue(context)) return { items: [], cursor: null, incomplete: [] }
     await messageMemory.reserve(context, unpackedBytesMax)
-    const { jobs, cursor = null } = await searchSteps(context.jobs, tube, query, searchPage)
+    const search = { ...query, states: query.state && [query.state], withFinished: false }
+    const { jobs, cursor = null } = await searchSteps(context.jobs, tube, search, searchPage)
     return { items: jobs.map(job => showJob(job, query)), cursor, incomplete: [] }
   }),
 

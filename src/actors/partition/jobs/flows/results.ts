@@ -1,23 +1,41 @@
 /**
- * Keeps finished jobs and their results. One log entry sets the job's state to `done` and replaces its body with the
- * result, which thus stays on disk. The job keeps its reservation token and, unless cancelled, its idempotency key.
+ * Keeps finished jobs and their results. A done job keeps its reservation token and, unless cancelled, its idempotency
+ * key. It has one of two forms, and in both its bytes stay on disk.
  *
- * A done job is removed when it expires, or earlier if results exceed their budget. Eviction takes the oldest results
- * first, not the ones that expire soonest. Otherwise a tube that keeps results for days would push out other tubes' new
- * results before anyone had read them. A job with an unfinished parent or child is never removed.
+ * | form | is written | the job's body is | the result is |
+ * |---|---|---|---|
+ * | whole | for a job with `keepMs` | still its value | a slot of its own, which comes and goes in the same batch |
+ * | bare  | otherwise, on a full disk, and before the new feature level | its result | |
+ *
+ * A done job is removed when it expires. Beyond their budgets, values and results lose their bytes, and beyond the
+ * limit on done jobs, those are removed early. Eviction takes the oldest first, not the ones that expire soonest.
+ * Otherwise a tube that keeps results for days would push out other tubes' new results before anyone had read them.
+ *
+ * A job with an unfinished parent or child keeps its result, and is never removed. Nor is a job evicted whose
+ * idempotency key a client has chosen: job-admission.ts refuses further keys instead.
  *
  * An idempotency key is free by the date for deliveries, although the job's removal may wait longer after a clock jump.
  * Otherwise a new job with that key would be dropped as a duplicate.
  */
 import { assert } from '../../../../base/assert.ts'
-import { resized } from '../../../../base/collections/columns.ts'
 import { PagedNumbers } from '../../../../base/collections/paged-numbers.ts'
-import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
+import type { Due } from '../../../../storage/pending/deadlines.ts'
+import type { JobColumns } from '../../../../storage/pending/entries.ts'
+import type { OptionalColumn, OptionalColumns } from '../../../../storage/pending/optional-columns.ts'
 import { SlotState } from '../../../../storage/pending/slots.ts'
-import { DueSlots } from '../queue/due-slots.ts'
-import { ExpiringSlots } from './expiring-slots.ts'
+import { DueSlots, SizedSlots } from '../queue/due-slots.ts'
 import type { JobDependencies } from '../job-dependencies.ts'
-import { isResultDropped, outcomeOf, StoredOutcome } from '../job-slots.ts'
+import {
+  atOnce,
+  endMsOf,
+  isResultDropped,
+  outcomeOf,
+  resultBytesOf,
+  resultIdOf,
+  resultSlotOf,
+  StoredOutcome,
+  valueBytesOf
+} from '../job-slots.ts'
 import type { FinishJob, JobOutcome } from '../messages.ts'
 import { NewestBodies } from '../queue/newest-bodies.ts'
 
@@ -30,7 +48,37 @@ const newestBytesMax = 8 << 20
 const pieceBytes = 256 * 1024
 const noResult = new Uint8Array(0)
 
-const Status = { none: 0, needed: 1, expiring: 2 } as const
+/** The optional columns that every done job keeps, and those that a job with `keepMs` keeps for its record. */
+const lastingColumns: ReadonlySet<string> = new Set<OptionalColumn>(['keepMs', 'parent', 'onChildFailure', 'isRun'])
+const recordColumns: ReadonlySet<string> = new Set<OptionalColumn>(['putMs', 'startMs', 'retries', 'backOffMs'])
+/** The columns of a result's own slot. No job can be in its tube. */
+const resultColumns = {
+  due: atOnce,
+  state: SlotState.result,
+  priority: 0,
+  attempts: 0,
+  token: 0,
+  idempotencyKey: '',
+  ttrMs: 0,
+  tube: ''
+} as const
+
+/** The orders of the done jobs. The times of all but the first and the last are those at which the jobs ended. */
+const newOrders = () => ({
+  /** The jobs that no flow needs, by expiry. */
+  expiring: new DueSlots(),
+  /** Those of them that may be removed early, and those that have a result. */
+  evictable: new DueSlots(),
+  results: new SizedSlots(),
+  /** The jobs whose results a flow needs. */
+  needed: new SizedSlots(),
+  values: new SizedSlots(),
+  /**
+   * The finished jobs whose stored finish time is in the future, because some broker's clock is wrong. That time is
+   * left unchanged but ignored: each job expires `keepMs` after this leader noticed, by the monotonic clock.
+   */
+  misdated: new DueSlots()
+})
 
 /** How a job ends. */
 export interface Ending extends Pick<FinishJob, 'token' | 'result' | 'resultDropped'> {
@@ -38,7 +86,7 @@ export interface Ending extends Pick<FinishJob, 'token' | 'result' | 'resultDrop
   readonly lastError?: string | undefined
 }
 
-type Dependencies = JobDependencies<'busy' | 'jobLimits' | 'tables' | 'time' | 'entries' | 'isDiskLow' | 'expiryMs'>
+type Dependencies = JobDependencies<'busy' | 'jobLimits' | 'tables' | 'time' | 'entries' | 'isDiskLow' | 'expiryMs' | 'hasNewLevel'>
 export interface ResultsOptions extends Dependencies {
   /** Called once the removal of a finished job from the store is committed. */
   readonly removed: (id: number, tube: string, outcome: JobOutcome, hadResult: boolean) => void
@@ -48,23 +96,11 @@ export class Results {
   /** Counts the results that were never stored (`dropped`), and those removed early to free space (`evicted`). */
   readonly totals = { dropped: 0, evicted: 0 }
   readonly #options: ResultsOptions
-  #expiring: ExpiringSlots
-  /**
-   * The finished jobs whose stored finish time is in the future, because some broker's clock is wrong. That time is
-   * left unchanged but ignored: each job expires `keepMs` after this leader noticed, by the monotonic clock.
-   */
-  #misdated = new DueSlots()
+  #orders = newOrders()
   /** The highest value of wall clock minus monotonic clock. A large drop means that the wall clock was set back. */
   #clockOffsetMs = -Infinity
-  /**
-   * For each finished job: whether it may expire, and the size of its result. The size is copied here because the store
-   * has already dropped a job's data by the time it reports the removal.
-   */
-  #statuses = new Uint8Array(0)
-  #sizes = new Uint32Array(0)
-  #bytes = 0
-  /** The size of the results that cannot be evicted, because a flow needs them or they are not committed yet. */
-  #neededBytes = 0
+  /** The size of the results that are not committed yet. */
+  #comingBytes = 0
   /**
    * Caches the newest results, because a waiting client or a parent job usually reads them right away. The cache needs
    * ascending keys, and jobs do not finish in id order, so each result gets a number from a counter.
@@ -75,27 +111,27 @@ export class Results {
 
   constructor (options: ResultsOptions) {
     this.#options = options
-    this.#expiring = new ExpiringSlots(() => options.tables.slots)
   }
 
   /** The total size in bytes of all stored job results. */
   get bytes (): number {
-    return this.#bytes
+    return this.#orders.results.bytes + this.#orders.needed.bytes
   }
   /** The number of finished jobs kept only until they expire. Their limit is separate from that of pending jobs. */
   get expiringCount (): number {
-    return this.#expiring.count
+    return this.#orders.expiring.count
+  }
+  /** The number of those that are never evicted, because of their idempotency keys. */
+  get keptKeyCount (): number {
+    return this.expiringCount - this.#orders.evictable.count
   }
   /** The time until {@link processDue} has work to do. */
   get waitMs (): number {
-    return Math.min(this.#datedWaitMs, this.#misdated.nextDue - this.#options.time.now)
-  }
-  get #datedWaitMs (): number {
-    const { soonest } = this.#expiring
-    if (soonest === -1) return Infinity
-    return this.#isOverBudget
-      ? 0
-      : Math.ceil(this.#options.tables.slots.due(soonest) / sweepMs) * sweepMs - this.#expiryMs
+    const { expiring, misdated, values } = this.#orders
+    if (expiring.count + values.count === 0) return Infinity
+    if (this.#overBudget !== undefined) return 0
+    const datedMs = Math.ceil(expiring.nextDue / sweepMs) * sweepMs - this.#expiryMs
+    return Math.min(datedMs, misdated.nextDue - this.#options.time.now)
   }
 
   /** Whether the job stays stored after it ends, because it has `keepMs` or an unfinished parent or child. */
@@ -109,50 +145,69 @@ export class Results {
    * job, so if there is no space for the result, the result is dropped and the job still ends.
    */
   store (slot: number, ending: Ending, committed: () => void): void {
-    const { entries, time, jobLimits, isDiskLow } = this.#options
-    const slots = this.#options.tables.slots
+    const { tables: { slots }, entries, time, jobLimits, isDiskLow, hasNewLevel } = this.#options
     const { outcome, token, result: wanted = noResult, lastError } = ending
+    const fixedBytes = this.#orders.needed.bytes + this.#comingBytes
     const isDropped = ending.resultDropped === true ||
-      (wanted.length > 0 && (isDiskLow() || this.#neededBytes + wanted.length > jobLimits.resultsBytesMax))
+      (wanted.length > 0 && (isDiskLow() || fixedBytes + wanted.length > jobLimits.resultsBytesMax))
     const result = isDropped ? noResult : wanted
     const { length } = result
     const keepMs = slots.optional.number(slot, 'keepMs')
-    const { idempotencyKey, priority, attempts, crashes, ttrMs, tube } = slots.jobs!.get(slot)
-    // Drop the job's fairness key. Only a limited number of keys may exist, and a result could occupy one for days.
-    const { due, optional } = time.after(keepMs, {
-      keepMs,
-      parent: slots.optional.number(slot, 'parent'),
-      onChildFailure: slots.optional.number(slot, 'onChildFailure'),
-      outcome: isDropped ? StoredOutcome.resultDropped : StoredOutcome[outcome],
-      lastError
-    })
-    const columns = {
-      due,
+    const hasRecord = keepMs > 0 && hasNewLevel()
+    const isWhole = hasRecord && !isDiskLow()
+    const change = {
+      ...time.after(keepMs, {
+        ...this.#clearedColumns(slot, hasRecord, outcome),
+        outcome: isDropped ? StoredOutcome.resultDropped : StoredOutcome[outcome],
+        ...isWhole && { hasValue: 1 },
+        ...lastError !== undefined && { lastError }
+      }),
       state: SlotState.done,
-      priority,
-      attempts,
-      crashes,
       token,
       // A cancelled job never did its work, so a new job with its idempotency key must not count as a duplicate.
-      idempotencyKey: outcome === 'cancelled' ? '' : idempotencyKey,
-      ttrMs,
-      tube,
-      optional
+      ...outcome === 'cancelled' && { idempotencyKey: '' }
     }
-    this.#neededBytes += length
-    entries.overwrite(slot, columns, result, time.wallMs, () => {
-      this.#neededBytes -= length
+    const taken = (): void => {
+      this.#comingBytes -= length
       if (isDropped) this.totals.dropped++
       committed()
-    })
+    }
+    this.#comingBytes += length
+    if (!isWhole) this.#overwrite(slot, change, result, taken)
+    else {
+      entries.together(() => {
+        if (length > 0) entries.put(resultIdOf(slots.id(slot)), resultColumns, result, time.wallMs)
+        entries.change(slot, change, taken)
+      })
+    }
     if (length === 0) return
     this.#cacheNumbers.set(slot, ++this.#lastCacheNumber)
     this.#newest.add(this.#lastCacheNumber, result)
   }
 
-  /** Returns the size of a done job's result. */
-  sizeOf (slot: number): number {
-    return this.#options.tables.slots.bodyBytes(slot) - bodyHeadBytes
+  /** Returns the change that removes the columns which an ending job does not keep. */
+  #clearedColumns (slot: number, hasRecord: boolean, outcome: JobOutcome): OptionalColumns {
+    const { tables: { slots: { optional } }, jobLimits } = this.#options
+    // Distinct texts take heap memory, and done jobs could gather them for days.
+    const isOfRecord = (name: string): boolean =>
+      name === 'key'
+        ? optional.textCount(name) <= jobLimits.keysMax
+        : name === 'debounceId'
+        ? optional.textCount(name) <= jobLimits.debounceIdsMax
+        : recordColumns.has(name) || (name === 'lastError' && outcome !== 'completed')
+    const cleared: Record<string, string | number> = {}
+    for (const [name, value] of Object.entries(optional.of(slot)!)) {
+      if (!lastingColumns.has(name) && !(hasRecord && isOfRecord(name))) cleared[name] = typeof value === 'string' ? '' : 0
+    }
+    return cleared
+  }
+
+  /** Changes a job, and replaces its body. */
+  #overwrite (slot: number, change: Partial<JobColumns & Due>, body: Uint8Array, taken = (): void => {}): void {
+    const { tables: { slots }, entries, time } = this.#options
+    const columns = slots.columns(slot) as JobColumns & Due
+    const optional = { ...columns.optional, ...change.optional }
+    entries.overwrite(slot, { ...columns, ...change, optional }, body, optional.putMs ?? time.wallMs, taken)
   }
 
   /** Returns a done job's result, or undefined if it must be read from the log. */
@@ -177,93 +232,100 @@ export class Results {
 
   /** Lets a finished job expire, unless its parent or a child still needs it. Call again when that need changes. */
   place (slot: number): void {
-    const status = this.#options.tables.flows.isNeeded(slot) ? Status.needed : Status.expiring
-    if (this.#statuses[slot] === status) return
-    if (slot >= this.#statuses.length) this.#resize()
-    this.#takeOut(slot)
-    const bytes = this.#sizes[slot] = this.sizeOf(slot)
-    this.#statuses[slot] = status
-    this.#bytes += bytes
-    if (status === Status.needed) this.#neededBytes += bytes
-    else this.#expiring.add(slot)
-    this.#checkDate(slot, this.#options.time.dateMs)
-  }
-
-  /** Call it when a job's due time has changed without its state. */
-  reorder (slot: number): void {
-    if (this.#statuses[slot] !== Status.expiring) return
-    this.#takeOut(slot)
-    this.place(slot)
+    const { tables: { slots, flows }, time } = this.#options
+    const { expiring, evictable, results, needed, values, misdated } = this.#orders
+    for (const order of [expiring, evictable, results, needed, values]) order.delete(slot)
+    const endMs = Math.max(1, endMsOf(slots, slot))
+    values.add(slot, endMs, valueBytesOf(slots, slot))
+    if (flows.isNeeded(slot)) return needed.add(slot, endMs, resultBytesOf(slots, slot))
+    expiring.set(slot, Math.max(1, slots.due(slot)))
+    results.add(slot, endMs, resultBytesOf(slots, slot))
+    if (!this.#hasChosenKey(slot)) evictable.set(slot, endMs)
+    if (!this.#checkDate(slot, time.dateMs)) misdated.delete(slot)
   }
 
   /** Stops tracking a job that was removed from the store, and drops its cached result. */
   end (slot: number): void {
     this.#takeOut(slot)
-    const number = this.#cacheNumbers.get(slot)
-    if (number === 0) return
-    this.#newest.remove(number)
-    this.#cacheNumbers.set(slot, 0)
+    this.#uncache(slot)
   }
 
-  /** Removes the jobs that have expired, and then the oldest while results exceed their budget. */
+  /** Returns the slot of a done job or of its result if a change to that is in flight, and otherwise -1. */
+  lockOf (slot: number): number {
+    const { busy, tables } = this.#options
+    const result = resultSlotOf(tables.slots, slot)
+    return busy.has(slot) ? slot : busy.has(result) ? result : -1
+  }
+
+  /** Removes the jobs that have expired, and then evicts while a budget is exceeded. */
   processDue (): void {
-    const { busy, time } = this.#options
-    if (this.#expiring.count > 0) this.#watchClock()
+    const { busy, tables: { slots }, time } = this.#options
+    const { expiring, misdated, results, values } = this.#orders
+    if (expiring.count > 0) this.#watchClock()
     for (let left = removalsPerTurn; left > 0 && this.waitMs <= 0; left--) {
-      const { soonest, oldest } = this.#expiring
-      const isMisdated = this.#misdated.nextDue <= time.now
-      const isEvicting = !isMisdated && this.#isOverBudget && !this.isExpired(soonest)
-      const slot = isMisdated ? this.#misdated.first : isEvicting ? oldest : soonest
-      if (busy.has(slot)) {
-        this.#takeOut(slot)
-        busy.wait(slot, outcome => {
-          if (outcome === undefined) this.place(slot)
+      const isMisdated = misdated.nextDue <= time.now
+      const full = isMisdated || this.isExpired(expiring.first) ? undefined : this.#overBudget
+      const slot = (full ?? (isMisdated ? misdated : expiring)).first
+      const [id, locked] = [slots.id(slot), this.lockOf(slot)]
+      this.#takeOut(slot)
+      if (locked !== -1) {
+        busy.wait(locked, () => {
+          if (slots.find(id) !== -1) this.place(slots.find(id))
         })
-        continue
+      } else if (full === values) this.#overwrite(slot, { optional: { hasValue: 0 } }, noResult)
+      else {
+        if (full !== undefined) this.totals.evicted++
+        if (full === results) this.#dropResult(slot)
+        else this.remove(slot)
       }
-      if (isEvicting) this.totals.evicted++
-      this.remove(slot)
     }
   }
 
-  /** Writes the log entry that removes a finished job. No other change to the job may be in flight. */
+  #dropResult (slot: number): void {
+    const { tables: { slots }, entries } = this.#options
+    const result = resultSlotOf(slots, slot)
+    const change = { optional: { outcome: StoredOutcome.resultDropped } }
+    this.#uncache(slot)
+    if (result === slot) return this.#overwrite(slot, change, noResult)
+    entries.together(() => {
+      entries.discard(result)
+      entries.change(slot, change, () => {})
+    })
+  }
+
+  /** Writes the log entries that remove a finished job. It must have no lock; see {@link lockOf}. */
   remove (slot: number): void {
-    const { entries, removed } = this.#options
-    const slots = this.#options.tables.slots
+    const { tables: { slots }, entries, removed } = this.#options
     const jobs = slots.jobs!
     const id = slots.id(slot)
     const tube = jobs.tube(slot)
     const outcome = outcomeOf(slots, slot)!
-    const hadResult = this.sizeOf(slot) > 0 || isResultDropped(slots, slot)
+    const result = resultSlotOf(slots, slot)
+    const hadResult = resultBytesOf(slots, slot) > 0 || isResultDropped(slots, slot)
     this.#takeOut(slot)
-    // Log the reservation token too, so that the worker is still recognised if it retries its request to complete.
-    entries.end(slot, outcome === 'completed' ? jobs.token(slot) : 0, () => removed(id, tube, outcome, hadResult))
+    entries.together(() => {
+      // Log the reservation token too, so that the worker is still recognised if it retries its request to complete.
+      entries.end(slot, outcome === 'completed' ? jobs.token(slot) : 0, () => removed(id, tube, outcome, hadResult))
+      if (result !== -1 && result !== slot) entries.discard(result)
+    })
   }
 
   /** Called when the store moves a job to another index. The job's expiry and cache data move with it. */
   move (from: number, to: number): void {
-    const status = this.#statuses[from] ?? Status.none
-    if (status === Status.none) return
-    if (status === Status.expiring) this.#expiring.replace(from, to)
-    this.#misdated.move(from, to)
-    this.#statuses[to] = status
-    this.#sizes[to] = this.#sizes[from]!
+    if (this.#options.tables.slots.state(to) !== SlotState.done) return
+    for (const order of Object.values(this.#orders)) order.move(from, to)
     this.#cacheNumbers.set(to, this.#cacheNumbers.get(from))
-    this.#statuses[from] = Status.none
     this.#cacheNumbers.set(from, 0)
   }
 
   /** Shrinks the per-job arrays after the number of stored jobs has dropped, to release memory. */
   shrink (): void {
-    this.#misdated.shrink(this.#options.tables.slots.end)
-    if (this.#statuses.length > 2 * this.#options.tables.slots.end) this.#resize()
+    for (const order of Object.values(this.#orders)) order.shrink(this.#options.tables.slots.end)
   }
 
   stop (): void {
-    this.#expiring = new ExpiringSlots(() => this.#options.tables.slots)
-    this.#misdated = new DueSlots()
-    this.#resize(0)
-    this.#bytes = this.#neededBytes = 0
+    this.#orders = newOrders()
+    this.#comingBytes = 0
     this.#newest.clear()
     this.#cacheNumbers = new PagedNumbers()
   }
@@ -272,67 +334,77 @@ export class Results {
     return this.#options.expiryMs(this.#options.time.now)
   }
 
-  get #isOverBudget (): boolean {
-    const { resultsMax, resultsBytesMax } = this.#options.jobLimits
-    return this.#expiring.count > resultsMax || this.#bytes > resultsBytesMax
+  /** The order whose first job must give something up, if a budget is exceeded. */
+  get #overBudget (): DueSlots | undefined {
+    const { resultsMax, resultsBytesMax, valuesBytesMax } = this.#options.jobLimits
+    const { evictable, results, values } = this.#orders
+    if (evictable.count > resultsMax) return evictable
+    return results.count > 0 && this.bytes > resultsBytesMax ? results : values.bytes > valuesBytesMax ? values : undefined
+  }
+
+  /** The key of a schedule's run is the leader's own, and no later tick has it. */
+  #hasChosenKey (slot: number): boolean {
+    const { slots } = this.#options.tables
+    return slots.jobs!.idempotencyKey(slot) !== '' && slots.optional.number(slot, 'isRun') === 0
   }
 
   /** If the wall clock was set back, finds the finished jobs whose end time now lies in the future. */
   #watchClock (): void {
-    const { dateMs } = this.#options.time
-    const offsetMs = dateMs - this.#options.time.now
+    const { tables, time: { dateMs, now } } = this.#options
+    const offsetMs = dateMs - now
     const isSetBack = offsetMs < this.#clockOffsetMs - skewMsMax
     if (isSetBack || offsetMs > this.#clockOffsetMs) this.#clockOffsetMs = offsetMs
     if (!isSetBack) return
-    for (let slot = 0; slot < this.#statuses.length; slot++) this.#checkDate(slot, dateMs)
+    for (let slot = 0; slot < tables.slots.end; slot++) if (this.#orders.expiring.has(slot)) this.#checkDate(slot, dateMs)
   }
 
-  #checkDate (slot: number, dateMs: number): void {
-    if (this.#statuses[slot] !== Status.expiring) return
-    const { tables, time } = this.#options
-    const keepMs = tables.slots.optional.number(slot, 'keepMs')
-    if (tables.slots.due(slot) - keepMs <= dateMs + skewMsMax || this.#misdated.has(slot)) return
-    this.#misdated.set(slot, time.now + keepMs + sweepMs)
+  /** Returns whether an expiring job is misdated, and notes it if so. */
+  #checkDate (slot: number, dateMs: number): boolean {
+    const { tables: { slots }, time } = this.#options
+    const { misdated } = this.#orders
+    if (endMsOf(slots, slot) <= dateMs + skewMsMax) return false
+    if (!misdated.has(slot)) misdated.set(slot, time.now + slots.optional.number(slot, 'keepMs') + sweepMs)
+    return true
   }
 
   #takeOut (slot: number): void {
-    const status = this.#statuses[slot] ?? Status.none
-    if (status === Status.none) return
-    this.#statuses[slot] = Status.none
-    this.#bytes -= this.#sizes[slot]!
-    if (status === Status.needed) this.#neededBytes -= this.#sizes[slot]!
-    else this.#expiring.remove(slot)
-    this.#misdated.delete(slot)
+    const { expiring, needed, values } = this.#orders
+    if (!expiring.has(slot) && !needed.has(slot) && !values.has(slot)) return
+    for (const order of Object.values(this.#orders)) order.delete(slot)
   }
 
-  #resize (size = 2 ** Math.ceil(Math.log2(this.#options.tables.slots.end))): void {
-    this.#statuses = resized(this.#statuses, size)
-    this.#sizes = resized(this.#sizes, size)
-    this.#expiring.resize(size)
+  #uncache (slot: number): void {
+    const number = this.#cacheNumbers.get(slot)
+    if (number === 0) return
+    this.#newest.remove(number)
+    this.#cacheNumbers.set(slot, 0)
   }
 
   checkInvariants (): void {
     const { busy, tables: { slots, flows } } = this.#options
-    const isExpiring = (slot: number): boolean => this.#statuses[slot] === Status.expiring
-    let [bytes, neededBytes, expiring] = [0, 0, 0]
+    const { expiring, evictable, results, needed, values, misdated } = this.#orders
+    let [resultBytes, valueBytes, apartCount] = [0, 0, 0]
     for (let slot = 0; slot < slots.end; slot++) {
-      const isDone = slots.state(slot) === SlotState.done
-      if ((this.#statuses[slot] ?? Status.none) === Status.none) {
-        assert(busy.has(slot) || (!isDone && this.#cacheNumbers.get(slot) === 0), 'every done job is tracked')
+      if (slots.state(slot) !== SlotState.done) {
+        assert(busy.has(slot) || this.#cacheNumbers.get(slot) === 0, 'only a done job has a cached result')
         continue
       }
-      assert(isDone && isExpiring(slot) !== flows.isNeeded(slot), 'a done job expires unless its flow needs it')
-      const size = this.sizeOf(slot)
-      assert(this.#sizes[slot] === size && (this.cached(slot)?.length ?? size) === size, 'a result has its stored size')
-      bytes += size
-      if (isExpiring(slot)) expiring++
-      else neededBytes += size
+      const [size, valueSize] = [resultBytesOf(slots, slot), valueBytesOf(slots, slot)]
+      if (![-1, slot].includes(resultSlotOf(slots, slot))) apartCount++
+      if (results.has(slot) || needed.has(slot)) resultBytes += size
+      if (values.has(slot)) valueBytes += valueSize
+      if (this.lockOf(slot) !== -1) continue
+      assert(expiring.has(slot) !== flows.isNeeded(slot), 'a done job expires unless its flow needs it')
+      assert(evictable.has(slot) === (expiring.has(slot) && !this.#hasChosenKey(slot)), 'no chosen key is evicted')
+      assert((expiring.has(slot) ? results : needed).has(slot) === size > 0, 'every result is tracked')
+      assert(values.has(slot) === valueSize > 0, 'every kept value is tracked')
+      assert((this.cached(slot)?.length ?? size) === size, 'a cached result has its stored size')
     }
-    assert(this.#bytes === bytes && this.#expiring.count === expiring, 'the totals cover all done jobs')
-    const uncommitted = this.#neededBytes - neededBytes
-    assert(busy.count === 0 ? uncommitted === 0 : uncommitted >= 0, 'the needed bytes are in flows or in flight')
-    this.#expiring.checkInvariants(isExpiring)
-    this.#misdated.checkInvariants(isExpiring)
+    assert(this.bytes === resultBytes && values.bytes === valueBytes, 'the totals cover all done jobs')
+    assert(slots.countIn(SlotState.result) === apartCount, 'a result does not outlast its job')
+    assert(busy.count === 0 ? this.#comingBytes === 0 : this.#comingBytes >= 0, 'only results in flight are coming')
+    for (const order of [expiring, needed, values]) order.checkInvariants(slot => slots.state(slot) === SlotState.done)
+    for (const order of [evictable, results, misdated]) order.checkInvariants(slot => expiring.has(slot))
     this.#newest.checkInvariants()
   }
 }

@@ -5,7 +5,7 @@ import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import { jobBytes } from '../queue/job-bodies.ts'
 import type { JobDependencies } from '../job-dependencies.ts'
-import { findJob, isResultDropped, outcomeOf } from '../job-slots.ts'
+import { findJob, isResultDropped, outcomeOf, resultBytesOf, resultSlotOf } from '../job-slots.ts'
 import type {
   ChildrenListed,
   FindStatuses,
@@ -78,7 +78,7 @@ export class Statuses {
       const { busy, tables: { slots, debounces } } = this.#options
       const locked = debounces.count === 0 ? [] : ids.filter(id => {
         const slot = this.slotOf(id)
-        return slot !== -1 && busy.has(slot) && slots.state(slot) === SlotState.job && debounces.hasSuccessor(slot)
+        return slot !== -1 && busy.has(slot) && slots.state(slot) !== SlotState.reserved && debounces.hasSuccessor(slot)
       })
       if (locked.length === 0) read()
       else busy.wait(this.slotOf(locked[0]!), () => this.whenCurrent(locked, out, read))
@@ -93,11 +93,14 @@ export class Statuses {
 
   /** Returns the job's index in the store, or -1 if the job does not exist or is only waiting to be removed. */
   slotOf (id: number): number {
+    const slot = findJob(this.#options.tables.slots, id)
+    return slot !== -1 && this.isShown(slot) ? slot : -1
+  }
+
+  /** Whether a stored job exists for clients, which it does unless it is only waiting to be removed. */
+  isShown (slot: number): boolean {
     const { tables, results } = this.#options
-    const slot = findJob(tables.slots, id)
-    return slot === -1 || results.isExpired(slot) || (tables.debounces.isReplaced(slot) && !results.keeps(slot))
-      ? -1
-      : slot
+    return !results.isExpired(slot) && (!tables.debounces.isReplaced(slot) || results.keeps(slot))
   }
 
   mayRead (request: StatusRequest, tube: string): boolean {
@@ -143,7 +146,7 @@ export class Statuses {
     if (state !== 'done') return page.add(status)
     if (request.kind === 'wait-jobs' && !results.keeps(slot)) status.isGone = true
     if (this.#options.tables.debounces.isReplaced(slot)) return page.add({ ...status, outcome: 'cancelled' })
-    const resultBytes = results.sizeOf(slot)
+    const resultBytes = resultBytesOf(slots, slot)
     status.outcome = outcomeOf(slots, slot)
     if (resultBytes > 0) status.result = results.cached(slot)
     else if (isResultDropped(slots, slot)) status.resultDropped = true
@@ -200,16 +203,17 @@ export class Statuses {
     const { tables, bodies, responses } = this.#options
     if (unread.length === 0) return responses.send(request, reply, out)
     const { slots } = tables
-    const found = unread.map(({ id }) => slots.find(id))
+    const found = unread.map(({ id }) => resultSlotOf(slots, slots.find(id)))
     const segments = found.map(slot => slots.segment(slot))
     bodies.read(found, tables.store, out, read => {
       const again: Status[] = []
       for (const [index, status] of unread.entries()) {
         status.result = jobBytes(read[index])
         if (status.result !== undefined) continue
-        // The read failed. Check whether the job was meanwhile removed, or moved to another segment file.
-        const slot = slots.find(status.id)
-        if (slot === -1) status.resultDropped = true
+        // The read failed. Check whether the result was meanwhile removed, or moved to another segment file.
+        const job = slots.find(status.id)
+        const slot = resultSlotOf(slots, job)
+        if (slot === -1 || isResultDropped(slots, job)) status.resultDropped = true
         else if (slots.segment(slot) !== segments[index]) again.push(status)
         else {
           responses.reject(request, ErrorCode.KAFKA_STORAGE_ERROR, out)

@@ -2,6 +2,9 @@
  * Tracks the jobs that share a debounce id, of which only the newest should run. An unreserved job is *replaced* once
  * there is a newer one: clients see it as cancelled, and the leader cancels it. The newest job is blocked while an
  * older one is reserved, or has an uncommitted log entry that may reserve it.
+ *
+ * The newest job takes the place of a waiting one among the ready jobs, or a stream of puts would keep it at the back.
+ * A start uses that place up. The column `place` only tells a new leader about it.
  */
 import { assert } from '../../../../base/assert.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
@@ -14,6 +17,8 @@ export interface Group {
   /** The ids of the jobs with this debounce id that no newer job has replaced, ascending. Rarely more than two. */
   readonly ids: number[]
   holdEnd: HoldEnd | undefined
+  /** The id by which the newest job is ordered, or 0 while it is reserved or buried. */
+  place: number
 }
 
 /** When an inherited hold ends, if that is before its job is due. `rank` is when the leader has to look at it next. */
@@ -64,6 +69,11 @@ export class Debounces {
     return this.#replaced.size > 0 && this.#replaced.has(this.#slots.id(slot))
   }
 
+  /** Returns the id by which a ready job is ordered in place of its own, or 0. */
+  placeOf (slot: number): number {
+    return this.#groupOf(slot)?.place ?? 0
+  }
+
   hasSuccessor (slot: number): boolean {
     return (this.#groupOf(slot)?.ids.at(-1) ?? 0) > this.#slots.id(slot)
   }
@@ -86,11 +96,14 @@ export class Debounces {
     const slots = this.#slots
     const id = slots.id(slot)
     const debounceId = slots.optional.text(slot, 'debounceId')
-    // The job is not debounced, or no longer is: burying or finishing a job removes its debounce id.
-    if (debounceId === '') return this.end(id)
+    if (debounceId === '' || slots.state(slot) === SlotState.done) return this.end(id)
     if (this.#replaced.has(id)) return
-    if (!this.#byJob.has(id)) this.#join(id, scopedKey(slots.jobs!.tube(slot), debounceId))
-    if (slots.state(slot) !== SlotState.job || !this.hasSuccessor(slot)) return
+    if (!this.#byJob.has(id)) this.#join(slot, scopedKey(slots.jobs!.tube(slot), debounceId))
+    const group = this.#byJob.get(id)!
+    const hasSuccessor = this.hasSuccessor(slot)
+    if (slots.state(slot) === SlotState.job) group.place ||= id
+    else group.place = hasSuccessor ? group.ids.at(-1)! : 0
+    if (slots.state(slot) === SlotState.reserved || !hasSuccessor) return
     this.end(id)
     this.#replaced.add(id)
     this.toCancel.add(id)
@@ -113,8 +126,9 @@ export class Debounces {
     return this.#byJob.size === 0 ? undefined : this.#byJob.get(this.#slots.id(slot))
   }
 
-  #join (id: number, key: string): void {
-    const group = this.#byKey.get(key) ?? { key, ids: [], holdEnd: undefined }
+  #join (slot: number, key: string): void {
+    const [id, place] = [this.#slots.id(slot), this.#slots.optional.number(slot, 'place')]
+    const group = this.#byKey.get(key) ?? { key, ids: [], holdEnd: undefined, place }
     const newest = group.ids.at(-1)
     this.#byKey.set(key, group)
     this.#byJob.set(id, group)
@@ -145,13 +159,15 @@ export class Debounces {
     for (const id of this.#replaced) {
       const slot = slots.find(id)
       assert(
-        slots.state(slot) === SlotState.job && !this.#byJob.has(id),
+        (slots.state(slot) === SlotState.job || slots.state(slot) === SlotState.buried) && !this.#byJob.has(id),
         'a replaced job is not reserved and in no group'
       )
       assert(this.toCancel.has(id) || busy.has(slot), 'a replaced job will be cancelled')
     }
     let debounced = 0
-    for (let slot = 0; slot < slots.end; slot++) if (slots.optional.text(slot, 'debounceId') !== '') debounced++
+    for (let slot = 0; slot < slots.end; slot++) {
+      if (slots.optional.text(slot, 'debounceId') !== '' && slots.state(slot) !== SlotState.done) debounced++
+    }
     assert(debounced === this.#byJob.size + this.#replaced.size, 'exactly the jobs with a debounce id are tracked')
   }
 }

@@ -13,10 +13,13 @@
  * which its sender retries if it still wants the jobs. If a waiting client's broker dies, the wait ends after a minute.
  */
 import { assert } from '../../../../base/assert.ts'
+import { addDuration } from '../../../../protocol/domain/attempt-figures.ts'
 import { Operation } from '../../../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Message } from '../../../../base/effect.ts'
 import { NumberMap } from '../../../../base/collections/number-map.ts'
+import { createdMsOf } from '../../../../storage/pending/body.ts'
+import type { OptionalColumns } from '../../../../storage/pending/optional-columns.ts'
 import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { PendingStore } from '../../../../storage/pending/store.ts'
 import type { Outbox, TimerId } from '../../../../runtime/actor.ts'
@@ -31,6 +34,7 @@ import { keepsResult, runOf } from '../job-slots.ts'
 import type { KeyUsages } from '../limits/key-usages.ts'
 import type { Limiter } from '../limits/limiter.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../messages.ts'
+import type { Reservation } from './reservations.ts'
 import type { Claim, Tube } from './tube.ts'
 import { OpenRequests } from '../open-requests.ts'
 import type { ReportLimit } from '../../../../runtime/metrics/shared-limits.ts'
@@ -89,7 +93,8 @@ type Dependencies = JobDependencies<
   'responses' |
   'entries' |
   'bodies' |
-  'reservations'
+  'reservations' |
+  'hasNewLevel'
 >
 export interface ClaimsOptions extends Dependencies {
   readonly inherited: InheritedReservations
@@ -239,7 +244,7 @@ export class Claims {
     if (count === 0) return
     const picked = this.#picked.splice(0, count)
     bodies.read(picked.map(({ slot }) => slot), tables.store, out, read => {
-      for (const [i, { claim, slot }] of picked.entries()) this.#bodyRead(claim, slot, jobBytes(read[i]), out)
+      for (const [i, { claim, slot }] of picked.entries()) this.#bodyRead(claim, slot, read[i], out)
       out.turnEnd()
     })
   }
@@ -347,7 +352,7 @@ export class Claims {
     }
     const slots = again.map(({ slot }) => slot)
     const { slots: table } = tables.store
-    const jobs = slots.map(slot => describe(slot, tables.store))
+    const jobs = again.map(reservation => describe(reservation.slot, tables.store, reservation))
     if (!this.#mayRead(request, jobs)) {
       this.#respond(request, ErrorCode.NONE, [], out)
       return true
@@ -374,7 +379,7 @@ export class Claims {
         this.#respond(
           request,
           isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR,
-          isRead ? jobs.map((job, i) => ({ ...job, body: jobBytes(read[i])! })) : [],
+          isRead ? jobs.map((job, i) => ({ ...job, putMs: createdMsOf(read[i]!), body: jobBytes(read[i])! })) : [],
           out
         )
       })
@@ -472,14 +477,14 @@ export class Claims {
     const { tables, bodies } = this.#options
     const kept = slots.map(slot => bodies.kept(tables.slots.id(slot)))
     if (kept.includes(undefined)) { for (const slot of slots) this.#picked.push({ claim, slot }) }
-    else for (let i = 0; i < slots.length; i++) this.#reserve(claim, slots[i]!, kept[i]!, out)
+    else slots.forEach((slot, i) => this.#reserve(claim, slot, kept[i]!, bodies.putMsOf(tables.slots.id(slot)), out))
     this.#leave(claim)
     out.turnEnd()
   }
 
   #bodyRead (claim: Claim, slot: number, body: Uint8Array | undefined, out: Outbox): void {
     const { replica, tables, busy } = this.#options
-    if (body !== undefined && replica.canAppend) return this.#reserve(claim, slot, body, out)
+    if (body !== undefined && replica.canAppend) return this.#reserve(claim, slot, jobBytes(body)!, createdMsOf(body), out)
     const { slots } = tables
     claim.open--
     tables.tubes.limiterOf(slot)?.refund(claim.pickedAt)
@@ -490,29 +495,36 @@ export class Claims {
     this.#resume(claim, out)
   }
 
-  #reserve (claim: Claim, slot: number, body: Uint8Array, out: Outbox): void {
+  #reserve (claim: Claim, slot: number, body: Uint8Array, putMs: number, out: Outbox): void {
     const { tables, busy, keyUsages, recordUsage } = this.#options
     const limiter = tables.tubes.limiterOf(slot)
     const busySlot = limiter === undefined ? -1 : recordUsage(limiter)
-    if (busySlot !== -1) return busy.wait(busySlot, () => this.#reserve(claim, slot, body, out))
-    if (limiter?.limits.keyRate === undefined) this.#writeReservation(claim, slot, body, out)
-    else keyUsages.cover(slot, () => this.#writeReservation(claim, slot, body, out))
+    if (busySlot !== -1) return busy.wait(busySlot, () => this.#reserve(claim, slot, body, putMs, out))
+    if (limiter?.limits.keyRate === undefined) this.#writeReservation(claim, slot, body, putMs, out)
+    else keyUsages.cover(slot, () => this.#writeReservation(claim, slot, body, putMs, out))
   }
 
-  #writeReservation (claim: Claim, slot: number, body: Uint8Array, out: Outbox): void {
-    const { entries, tables, inherited, reservations, time } = this.#options
+  #writeReservation (claim: Claim, slot: number, body: Uint8Array, putMs: number, out: Outbox): void {
+    const { entries, tables, inherited, reservations, time, hasNewLevel } = this.#options
     const limiter = tables.tubes.limiterOf(slot)
     const { token } = claim.request
     const attempts = tables.slots.jobs!.attempts(slot) + 1
-    const change = { state: SlotState.reserved, token, attempts }
-    entries.change(slot, inherited.usedMs(slot) === 0 ? change : { ...change, ...unusedTtr }, () => {
+    const startMs = time.wallMs
+    let optional: OptionalColumns | undefined = inherited.usedMs(slot) === 0 ? undefined : unusedTtr.optional
+    if (tables.slots.optional.has(slot) && tables.slots.optional.number(slot, 'keepMs') > 0 && hasNewLevel()) {
+      optional = { ...optional, startMs }
+    }
+    entries.change(slot, { state: SlotState.reserved, token, attempts, optional }, () => {
       claim.open--
+      const reservation = reservations.of(slot)!
+      reservation.startMs = startMs
+      addDuration(tables.tubes.figuresOf(slot), 'wait', startMs - tables.tubes.readyMsOf(slot, putMs))
       if (limiter !== undefined && limiter.limits.rate > 0) {
         limiter.started(claim.pickedAt)
-        reservations.of(slot)!.chargedAt = time.now
+        reservation.chargedAt = time.now
       }
-      if (limiter?.limits.keyRate !== undefined) reservations.of(slot)!.refundKey = tables.tubes.keyRefundOf(slot)
-      claim.jobs.push({ ...describe(slot, tables.store), body })
+      if (limiter?.limits.keyRate !== undefined) reservation.refundKey = tables.tubes.keyRefundOf(slot)
+      claim.jobs.push(describe(slot, tables.store, reservation, body, putMs))
       this.#resume(claim, out)
     })
   }
@@ -609,22 +621,37 @@ export class Claims {
   }
 }
 
-export function describe (slot: number, { slots }: PendingStore): Omit<ClaimedJob, 'body'> {
+const noBody = new Uint8Array(0)
+
+/** Describes a job. Its body and the time of its put are not in the store, so the caller passes or adds them. */
+export function describe (
+  slot: number,
+  { slots }: PendingStore,
+  reservation: Reservation | undefined,
+  body: Uint8Array = noBody,
+  putMs = 0
+): ClaimedJob {
   const jobs = slots.jobs!
-  const job = {
+  const job: { -readonly [Name in keyof ClaimedJob]: ClaimedJob[Name] } = {
     id: slots.id(slot),
     tube: jobs.tube(slot),
     priority: jobs.priority(slot),
     ttrMs: jobs.ttrMs(slot),
     attempts: jobs.attempts(slot),
-    crashes: jobs.crashes(slot)
+    crashes: jobs.crashes(slot),
+    putMs,
+    startMs: reservation === undefined || reservation.isStartUnknown === true ? 0 : reservation.startMs,
+    body
   }
-  if (!slots.optional.has(slot)) return job
-  const key = slots.optional.text(slot, 'key')
-  const trace = slots.optional.text(slot, 'trace')
-  const run = runOf(slots, slot)
-  const postponements = slots.optional.number(slot, 'postponements')
-  if (postponements > 0) Object.assign(job, { postponements })
-  if (trace !== '') Object.assign(job, { trace })
-  return Object.assign(job, key !== '' && { key }, keepsResult(slots, slot) && { keepsResult: true }, run)
+  const ownId = jobs.idempotencyKey(slot)
+  if (ownId !== '') job.ownId = ownId
+  const columns = slots.optional.of(slot)
+  if (columns === undefined) return job
+  for (const name of copiedColumns) if (columns[name] !== undefined) job[name] = columns[name] as never
+  if (columns.retries !== undefined) job.retries = columns.retries - 1
+  if (columns.backOffMs !== undefined) job.backOffMs = columns.backOffMs - 1
+  if (keepsResult(slots, slot)) job.keepsResult = true
+  return Object.assign(job, runOf(slots, slot))
 }
+
+const copiedColumns = ['key', 'trace', 'postponements', 'debounceId', 'parent', 'lastError', 'startMs'] as const

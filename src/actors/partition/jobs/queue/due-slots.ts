@@ -53,3 +53,36 @@ export class DueSlots {
     this.#heap.checkInvariants(slot => this.has(slot) && belongs(slot))
   }
 }
+
+/** A queue that also sums up a size of each slot. */
+export class SizedSlots extends DueSlots {
+  readonly #sizes = new PagedNumbers()
+  #bytes = 0
+
+  get bytes (): number {
+    return this.#bytes
+  }
+
+  /** A slot of size 0 is left out. */
+  add (slot: number, dueMs: number, bytes: number): void {
+    if (bytes === 0) return
+    this.set(slot, dueMs)
+    this.#resize(slot, bytes)
+  }
+
+  override delete (slot: number): void {
+    super.delete(slot)
+    this.#resize(slot, 0)
+  }
+
+  override move (from: number, to: number): void {
+    const bytes = this.#sizes.get(from)
+    super.move(from, to)
+    this.#resize(to, bytes)
+  }
+
+  #resize (slot: number, bytes: number): void {
+    this.#bytes += bytes - this.#sizes.get(slot)
+    this.#sizes.set(slot, bytes)
+  }
+}

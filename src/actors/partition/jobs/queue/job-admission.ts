@@ -9,6 +9,8 @@
  */
 import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { hasOwnRetries } from '../../../../protocol/domain/job-options.ts'
+import { needsUpgradeText, ownRetriesFeature } from '../../../../protocol/domain/refusal-texts.ts'
 import type { ReportLimit } from '../../../../runtime/metrics/shared-limits.ts'
 import { SlotState } from '../../../../storage/pending/slots.ts'
 import { type MemoryRefusal, type Admission, stateLimits, unlimitedMemory } from '../../../common/state-memory.ts'
@@ -53,8 +55,8 @@ export interface Refusal {
   readonly text?: string
 }
 
-export interface JobAdmissionOptions extends JobDependencies<'jobLimits' | 'tables' | 'quotas'> {
-  readonly limits: () => { readonly pendingMax: number }
+export interface JobAdmissionOptions extends JobDependencies<'jobLimits' | 'tables' | 'quotas' | 'hasNewLevel'> {
+  readonly limits: () => { readonly pendingMax: number, readonly hasNewLevel?: boolean }
   readonly stateMemory?: Admission | undefined
   readonly results: Results
 }
@@ -108,11 +110,19 @@ export class JobAdmission {
   /** Mere duplicates are never refused, because they store nothing. */
   limitRefusal (charge: Charge): Refusal | undefined {
     if (charge.newJobs === 0) return undefined
+    const tooNew = this.levelRefusal(charge.jobs)
+    if (tooNew !== undefined) return tooNew
     const reached = this.#reachedLimit(charge)
     if (reached === undefined && this.#coming.bytes >= this.#options.jobLimits.putsBytesMax) {
       return { errorCode: ErrorCode.THROTTLING_QUOTA_EXCEEDED }
     }
     return violation(reached ?? this.#excessOf(charge))
+  }
+
+  /** Refuses the options that another broker could not read yet. */
+  levelRefusal (jobs: readonly NewJob[]): Refusal | undefined {
+    if (this.#options.hasNewLevel() || !jobs.some(hasOwnRetries)) return undefined
+    return { errorCode: ErrorCode.UNSUPPORTED_VERSION, text: needsUpgradeText(ownRetriesFeature) }
   }
 
   quotaRefusal (charge: Charge, origin: PutJobs['origin']): Refusal | undefined {
@@ -140,7 +150,7 @@ export class JobAdmission {
   }
 
   measureLimits (report: ReportLimit): void {
-    const { tables: { slots, tubes, debounces }, limits, jobLimits } = this.#options
+    const { tables: { slots, tubes, debounces }, limits, jobLimits, results } = this.#options
     report('jobs', this.#limitedCount, limits().pendingMax, tubes.holders(tube => tube.unfinishedCount))
     report('tubes', slots.jobs!.tubeCount, jobLimits.tubesMax, tubes.holders(() => 1))
     report(
@@ -149,6 +159,7 @@ export class JobAdmission {
       jobLimits.idempotencyKeysBytesMax,
       () => this.#sampled(slot => slots.jobs!.get(slot).idempotencyKey.length)
     )
+    report('kept_job_keys', results.keptKeyCount, jobLimits.keptKeysMax, tubes.holders(tube => tube.counts.done))
     report('fairness_keys', tubes.keyCount, jobLimits.keysMax, tubes.holders(tube => tube.keys?.keyCount ?? 0))
     report(
       'debounce_ids',
@@ -222,7 +233,7 @@ export class JobAdmission {
 
   /** Names the limit on jobs, tubes or idempotency keys that the jobs would exceed, or returns undefined. */
   #reachedLimit ({ jobs, newTubes }: Charge): string | undefined {
-    const { tables, limits, jobLimits: { tubesMax, idempotencyKeysBytesMax } } = this.#options
+    const { tables, limits, results, jobLimits: { tubesMax, idempotencyKeysBytesMax, keptKeysMax } } = this.#options
     const { tubeCount, idempotencyKeysBytes } = tables.slots.jobs!
     const { pendingMax } = limits()
     if (this.#limitedCount + jobs.length > pendingMax) {
@@ -231,8 +242,11 @@ export class JobAdmission {
     if (newTubes > 0 && tubeCount + this.#coming.tubes + newTubes > tubesMax) {
       return `at most ${tubesMax} tubes may have jobs: let workers catch up, or use fewer tubes`
     }
+    if (results.keptKeyCount >= keptKeysMax && jobs.some(job => job.keepMs && job.ownId && !this.#exists(job))) {
+      return `at most ${keptKeysMax} finished jobs may keep their idempotency keys: shorten keep, or delete some`
+    }
     return idempotencyKeysBytes >= idempotencyKeysBytesMax && jobs.some(({ ownId }) => ownId !== '')
-      ? `the idempotency keys of all jobs may have ${idempotencyKeysBytesMax} bytes: let workers catch up`
+      ? `the idempotency keys of all jobs may have ${idempotencyKeysBytesMax} bytes: let workers catch up, or shorten keep`
       : undefined
   }
 

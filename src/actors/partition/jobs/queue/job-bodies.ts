@@ -42,13 +42,18 @@ export class JobBodies {
   }
 
   /** Caches a copy of a new job's body, so the caller may reuse the memory of `body`. */
-  keep (id: number, body: Uint8Array): void {
-    this.#newest.add(id, body)
+  keep (id: number, body: Uint8Array, createdMs: number): void {
+    this.#newest.add(id, body, createdMs)
   }
 
   /** Returns the cached body, or undefined if it must be read from the log. */
   kept (id: number): Uint8Array | undefined {
     return this.#newest.get(id)
+  }
+
+  /** Returns when a job was put whose body is cached. */
+  putMsOf (id: number): number {
+    return this.#newest.createdMsOf(id)
   }
 
   forget (id: number): void {

@@ -51,9 +51,10 @@ export class JobEntries {
 
   /** Runs the callback and puts all log entries that it adds into one batch, in order, so they apply atomically. */
   together (write: () => void): void {
+    const outer = this.#step
     this.#step = this.#steps
     write()
-    this.#step = undefined
+    this.#step = outer
   }
 
   put (id: number, columns: JobColumns & Due, body: Uint8Array, createdMs: number): void {
@@ -77,6 +78,7 @@ export class JobEntries {
     if (columns.attempts !== undefined) which |= Changed.attempts
     if (columns.token !== undefined) which |= Changed.token
     if (columns.crashes !== undefined) which |= Changed.crashes
+    if (columns.idempotencyKey === '') which |= Changed.noKey
     const changes = this.#step ?? this.#changes
     changes.change(this.#slots().id(slot), which, columns)
     this.#busy.wait(slot, taken)
@@ -91,7 +93,8 @@ export class JobEntries {
 
   /** Removes an internal record. Nothing is added to the history of outcomes, whose limited space is for real jobs. */
   discard (slot: number): void {
-    this.#ends.finish(this.#slots().id(slot), PendingStatus.unknown, 0)
+    const ends = this.#step ?? this.#ends
+    ends.finish(this.#slots().id(slot), PendingStatus.unknown, 0)
     this.#busy.add(slot)
   }
 

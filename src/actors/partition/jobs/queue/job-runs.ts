@@ -6,7 +6,7 @@ import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../../base/ids.ts'
 import { isTubeName, jobBounds } from '../../../../protocol/domain/job-bounds.ts'
 import { fieldsFrom } from '../../../../protocol/domain/job-fields.ts'
-import { problemOfJobs } from '../../../../protocol/domain/job-options.ts'
+import { ownRetriesOf, problemOfJobs } from '../../../../protocol/domain/job-options.ts'
 import { packedProblem, packJobs, type ScheduledJobs, unpackJobs } from '../../../../protocol/domain/scheduled-jobs.ts'
 import { runKey } from '../../../../protocol/domain/schedules/timing.ts'
 import type { EntryWriter } from '../../../../storage/pending/entries.ts'
@@ -26,7 +26,7 @@ const { tubeBytesMax, priorityMax, bodyBytesMax } = jobBounds
 /** The longest delay of a job equals the longest time to run (TTR), as in beanstalkd. */
 const delayMsMax = ttrMsMax
 
-export interface JobRunsOptions extends JobDependencies<'replica' | 'access' | 'tables' | 'time' | 'bodies'> {
+export interface JobRunsOptions extends JobDependencies<'replica' | 'access' | 'tables' | 'time' | 'bodies' | 'hasNewLevel'> {
   readonly state: { highestJob: number }
   readonly admission: JobAdmission
   readonly newJobs: NewJobs
@@ -48,6 +48,8 @@ export class JobRuns implements Runs {
   check ({ template }: SetSchedule): Rejection | undefined {
     const problem = problemOf(template)
     if (problem !== undefined) return [ErrorCode.INVALID_REQUEST, problem]
+    const tooNew = this.#options.admission.levelRefusal(newJobsOf(jobsOfTemplate(template)))
+    if (tooNew !== undefined) return [tooNew.errorCode, tooNew.text!]
     const excess = template.value!.length > bodyBytesMax
       ? `the job of a schedule has at most ${bodyBytesMax} bytes`
       : needsPacking(template) && packedProblem(this.payloadOf(template))
@@ -89,7 +91,7 @@ export class JobRuns implements Runs {
   }
 
   start ({ slot, name, tickMs, payload }: Run, entries: EntryWriter, dateMs: number): StartedRun | undefined {
-    const { state, newJobs, bodies } = this.#options
+    const { state, newJobs, bodies, hasNewLevel } = this.#options
     const [jobs, key] = [newJobsOf(this.#jobsOf(slot, payload)), runKey(name, tickMs)]
     const applied = newJobs.admit(jobs, key)
     if (applied === undefined) return undefined
@@ -97,12 +99,13 @@ export class JobRuns implements Runs {
     for (const job of jobs) {
       const { tube, priority, delayMs, ttrMs, body, parent } = job
       const isRoot = parent === undefined
-      const optional = { ...optionalColumnsOf(job, isRoot ? 0 : firstId + parent, false), isRun: Number(isRoot) }
+      const options = optionalColumnsOf(job, isRoot ? 0 : firstId + parent, false, hasNewLevel() ? dateMs : 0)
+      const optional = { ...options, isRun: Number(isRoot) }
       const id = ++state.highestJob
       const end = delayMs > 0 ? this.#options.time.after(delayMs, optional) : { due: atOnce, optional } as const
       const columns = { ...end, state: SlotState.job, priority, attempts: 0, token: 0, ttrMs, tube }
       entries.putJob(id, { ...columns, idempotencyKey: isRoot ? key : '' }, writeBody(entries, body, dateMs))
-      bodies.keep(id, body)
+      bodies.keep(id, body, dateMs)
     }
     return { id: state.highestJob, applied }
   }
@@ -131,7 +134,7 @@ function jobsOfTemplate (template: RunTemplate): ScheduledJobs<TemplateJob> {
   const fields = fieldsFrom(({ field }) => field === 'key' ? jobKey : template[field])
   const children = descendants.map(job => ({ ...job, ...fieldsFrom(({ field }) => job[field]) }))
   return {
-    jobs: [...children, { tube, priority, delayMs: 0, ttrMs, body: value!, ...fields }],
+    jobs: [...children, { tube, priority, delayMs: 0, ttrMs, body: value!, ...fields, ...ownRetriesOf(template) }],
     onChildFailure: onChildFailure ?? (descendants.length > 0 ? 'fail' : undefined)
   }
 }

@@ -2,7 +2,6 @@
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { JobChanges } from './job-changes.ts'
 import type { JobDependencies } from '../job-dependencies.ts'
-import { wasDebounced } from '../job-slots.ts'
 import type { KickJobs } from '../messages.ts'
 import type { Placement } from './placement.ts'
 
@@ -11,12 +10,10 @@ const kicksPerTurn = 8192
 interface Kick {
   readonly request: KickJobs
   count: number
-  /** How many of the kicked jobs had a debounce id. */
-  debounced: number
   readonly from: 'buried' | 'delayed'
 }
 
-export interface KicksOptions extends JobDependencies<'replica' | 'busy' | 'tables' | 'responses' | 'onDebouncedKick'> {
+export interface KicksOptions extends JobDependencies<'replica' | 'busy' | 'tables' | 'responses'> {
   readonly changes: JobChanges
   readonly placement: Placement
 }
@@ -37,7 +34,7 @@ export class Kicks {
     const slot = tube?.buried.count === 0 ? tube.lastPicked('buried') : -1
     const from = tube?.counts.buried === 0 && request.buriedOnly !== true ? 'delayed' : 'buried'
     if (busy.has(slot)) busy.wait(slot, () => this.handle(request, out))
-    else this.#kick({ request, count: 0, debounced: 0, from }, out)
+    else this.#kick({ request, count: 0, from }, out)
   }
 
   #kick (kick: Kick, out: Outbox): void {
@@ -55,7 +52,6 @@ export class Kicks {
         continue
       }
       open++
-      if (wasDebounced(tables.slots, slot)) kick.debounced++
       changes.kick(slot, () => {
         kick.count++
         if (--open === 0) this.#kick(kick, out)
@@ -63,8 +59,6 @@ export class Kicks {
     }
     if (open > 0) return out.turnEnd()
     if (busySlot !== -1) return busy.wait(busySlot, () => this.#kick(kick, out))
-    const { count, debounced } = kick
-    if (debounced > 0) this.#options.onDebouncedKick(request.tube, debounced)
-    responses.confirm(out, () => responses.succeed(request, { count, ...debounced > 0 && { debounced } }, out))
+    responses.confirm(out, () => responses.succeed(request, { count: kick.count }, out))
   }
 }

@@ -7,14 +7,16 @@
  */
 import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { otherValueText } from '../../../../protocol/domain/refusal-texts.ts'
 import type { Offset } from '../../../../base/ids.ts'
 import type { Columns } from '../../../../storage/pending/entries.ts'
 import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
+import { jobBytes } from './job-bodies.ts'
 import { putBytesMax } from './job-entries.ts'
 import { type JobNumbers, numberJobs, scopedKey } from './job-numbers.ts'
 import type { JobDependencies } from '../job-dependencies.ts'
-import { atOnce, optionalColumnsOf, StoredOutcome } from '../job-slots.ts'
+import { atOnce, findJob, hasValue, optionalColumnsOf, StoredOutcome, valueBytesOf } from '../job-slots.ts'
 import type { NewJob, PauseTube, PutJobs, RetryToken, SetLimits } from '../messages.ts'
 import { type Receipts, wasDone } from './receipts.ts'
 import type { FlowCancels } from '../flows/flow-cancels.ts'
@@ -41,6 +43,9 @@ const newAmong = (jobs: readonly NewJob[], { ids, known }: JobNumbers, highestJo
 
 type Setting = Pick<Columns, 'state'> & Due
 
+/** The values of stored jobs that a put has read, by id. An unreadable value is undefined, and counts as dropped. */
+type ReadValues = Map<number, Uint8Array | undefined>
+
 export interface Put {
   readonly request: PutJobs | PauseTube | SetLimits
   readonly ids: readonly number[]
@@ -56,7 +61,7 @@ interface PutInFlight extends Put {
 }
 
 type Dependencies = JobDependencies<
-  'replica' | 'busy' | 'jobLimits' | 'tables' | 'time' | 'responses' | 'entries' | 'bodies'
+  'replica' | 'busy' | 'jobLimits' | 'tables' | 'time' | 'responses' | 'entries' | 'bodies' | 'hasNewLevel'
 >
 export interface NewJobsOptions extends Dependencies {
   /** The partition's state, which every replica derives from the log. `highestJob` is the highest job id so far. */
@@ -91,7 +96,7 @@ export class NewJobs {
    * @param hasSpace  whether the disk has space for new jobs
    * @param jobs the request's jobs; a put that had to wait passes copies of them
    */
-  put (request: PutJobs, hasSpace: boolean, dateMs: number, out: Outbox, jobs = request.jobs): void {
+  put (request: PutJobs, hasSpace: boolean, dateMs: number, out: Outbox, jobs = request.jobs, read?: ReadValues): void {
     const { replica, tables, entries, responses, state, respond, receipts, admission } = this.#options
     const bytes = jobs.reduce((sum, job) => sum + job.body.length + debounceBytes(job), 0)
     if (bytes > putBytesMax) {
@@ -112,7 +117,15 @@ export class NewJobs {
     // The limits also bound the puts that wait.
     const overLimit = admission.limitRefusal(charge)
     if (overLimit !== undefined) return responses.reject(request, overLimit.errorCode, out, overLimit.text)
-    const waiting = this.#waitingFor(jobs, out)
+    let waiting = this.#waitingFor(jobs, out)
+    if (waiting === undefined && numbers.known.length > 0) {
+      const { other, unread } = this.#compare(jobs, numbers, read ??= new Map())
+      if (other !== undefined && !this.#isKeyFreedByJump(jobs)) {
+        const text = otherValueText(other.tube, other.ownId)
+        return responses.confirm(out, () => responses.reject(request, ErrorCode.DUPLICATE_RESOURCE, out, text))
+      }
+      if (unread.length > 0) waiting = again => this.#readValues(unread, read!, out, again)
+    }
     if (waiting !== undefined) {
       // Copy the bodies before waiting, because the request's buffer is valid only during this event loop turn.
       const own = jobs.map(job => ({ ...job, body: new Uint8Array(job.body) }))
@@ -120,7 +133,7 @@ export class NewJobs {
       admission.count(queued, 1)
       return waiting(() => {
         admission.count(queued, -1)
-        this.put(request, hasSpace, dateMs, out, own)
+        this.put(request, hasSpace, dateMs, out, own, read)
       })
     }
     if (this.#isKeyFreedByJump(jobs)) {
@@ -144,16 +157,46 @@ export class NewJobs {
     out.turnEnd()
   }
 
+  /** Looks for a duplicate with `mustMatch` whose value differs. `unread` has the stored jobs that must be read first. */
+  #compare (jobs: readonly NewJob[], { ids, known }: JobNumbers, read: ReadValues): { other?: NewJob, unread: number[] } {
+    const { tables: { slots }, bodies } = this.#options
+    const unread = new Set<number>()
+    for (const index of known) {
+      const [job, id] = [jobs[index]!, ids[index]!]
+      const slot = job.mustMatch === true ? findJob(slots, id) : -1
+      if (slot === -1 || !hasValue(slots, slot)) continue
+      const value = read.get(id) ?? bodies.kept(id)
+      const differs = value === undefined
+        ? valueBytesOf(slots, slot) !== job.body.length
+        : Buffer.compare(value, job.body) !== 0
+      if (differs) return { other: job, unread: [] }
+      if (value === undefined && !read.has(id)) unread.add(slot)
+    }
+    return { unread: [...unread] }
+  }
+
+  #readValues (slots: readonly number[], into: ReadValues, out: Outbox, done: () => void): void {
+    const { tables, bodies } = this.#options
+    const ids = slots.map(slot => tables.slots.id(slot))
+    bodies.read(slots, tables.store, out, read => {
+      for (const [index, id] of ids.entries()) into.set(id, jobBytes(read[index]))
+      done()
+    })
+  }
+
   /** Writes the new jobs. They share one batch, so a flow is never partly stored. */
   #write (jobs: readonly NewJob[], { ids, roots }: JobNumbers, retry: RetryToken | undefined, dateMs: number): void {
-    const { entries, bodies, state, receipts } = this.#options
+    const { tables, entries, bodies, state, receipts } = this.#options
+    const hasNewLevel = this.#options.hasNewLevel()
     let bytesLeft = putTracesBytesMax
     for (let index = 0; index < jobs.length; index++) {
       const id = ids[index]!
       if (id <= state.highestJob) continue
       const job = jobs[index]!
       const { tube, priority, delayMs, ttrMs, ownId, body, parent, debounceId, trace } = job
-      let optional = optionalColumnsOf(job, parent === undefined ? 0 : ids[parent]!, roots?.[index] !== undefined)
+      const parentId = parent === undefined ? 0 : ids[parent]!
+      let optional = optionalColumnsOf(job, parentId, roots?.[index] !== undefined, hasNewLevel ? dateMs : 0)
+      if (debounceId !== undefined && hasNewLevel) optional!.place = tables.debounces.find(tube, debounceId)?.place
       if (trace !== undefined && this.#storesTrace(bytesLeft -= Buffer.byteLength(trace))) {
         optional = { ...optional, trace }
       }
@@ -171,22 +214,23 @@ export class NewJobs {
         body,
         dateMs
       )
-      bodies.keep(id, body)
+      bodies.keep(id, body, dateMs)
     }
   }
 
   /** Cancels a debounced job that arrived after a newer one. The cancelled job is stored only if it has `keepMs`. */
-  #writeReplaced (id: number, { tube, priority, ttrMs, keepMs }: NewJob, dateMs: number): void {
-    const { entries, bodies } = this.#options
+  #writeReplaced (id: number, { tube, priority, ttrMs, keepMs, key, body }: NewJob, dateMs: number): void {
+    const { entries, bodies, hasNewLevel } = this.#options
     // The body cache starts a new buffer at each gap in the job ids. Add and remove this id to avoid a gap.
-    bodies.keep(id, noBody)
+    bodies.keep(id, noBody, dateMs)
     bodies.forget(id)
     if (keepMs === undefined) return
+    const record = hasNewLevel() && { key, putMs: dateMs, hasValue: 1 }
     const done = {
-      ...this.#options.time.after(keepMs, { keepMs, outcome: StoredOutcome.cancelled }),
+      ...this.#options.time.after(keepMs, { keepMs, outcome: StoredOutcome.cancelled, ...record }),
       state: SlotState.done
     }
-    entries.put(id, { ...done, priority, attempts: 0, token: 0, idempotencyKey: '', ttrMs, tube }, noBody, dateMs)
+    entries.put(id, { ...done, priority, attempts: 0, token: 0, idempotencyKey: '', ttrMs, tube }, record ? body : noBody, dateMs)
   }
 
   #storesTrace (bytesLeft: number): boolean {
@@ -279,6 +323,7 @@ export class NewJobs {
   #freeKey (slot: number, out: Outbox): number | undefined {
     const { results, flowCancels } = this.#options
     if (!results.isOver(slot)) return flowCancels.cancelIfOver(slot, out)
+    if (results.lockOf(slot) !== -1) return results.lockOf(slot)
     results.remove(slot)
     out.turnEnd()
     return slot

@@ -9,6 +9,7 @@ interface Piece {
   readonly firstId: number
   /** For each job, the position in `memory` at which its body ends. */
   readonly ends: number[]
+  readonly createdTimes: number[]
   /** The number of unfinished jobs whose bodies are in this buffer. */
   count: number
 }
@@ -32,12 +33,13 @@ export class NewestBodies {
   }
 
   /** @param id  must be higher than all earlier ids */
-  add (id: number, body: Uint8Array): void {
+  add (id: number, body: Uint8Array, createdMs = 0): void {
     let piece = this.#pieces.at(-1)
     if (piece === undefined || !takes(piece, id, body.length)) piece = this.#begin(id, body.length)
     const start = endOf(piece)
     piece.memory.set(body, start)
     piece.ends.push(start + body.length)
+    piece.createdTimes.push(createdMs)
     piece.count++
   }
 
@@ -47,6 +49,12 @@ export class NewestBodies {
     if (piece === undefined) return undefined
     const index = id - piece.firstId
     return piece.memory.subarray(index === 0 ? 0 : piece.ends[index - 1]!, piece.ends[index]!)
+  }
+
+  /** Returns the time that was given with a cached body. */
+  createdMsOf (id: number): number {
+    const piece = this.#find(id)!
+    return piece.createdTimes[id - piece.firstId]!
   }
 
   /** Releases the body of a job that has ended. It must be called only once per job. */
@@ -76,7 +84,7 @@ export class NewestBodies {
     if (this.#pieces.at(-1)?.count === 0) this.#forget(this.#pieces.length - 1)
     const bytesMax = this.#isMemoryShort() ? this.#bytesMax / 8 : this.#bytesMax
     while (this.#pieces.length > 0 && this.#bytes + bytes > bytesMax) this.#forget(0)
-    const piece: Piece = { memory: new Uint8Array(bytes), firstId, ends: [], count: 0 }
+    const piece: Piece = { memory: new Uint8Array(bytes), firstId, ends: [], createdTimes: [], count: 0 }
     this.#pieces.push(piece)
     this.#bytes += bytes
     return piece

@@ -111,7 +111,8 @@ export class Placement {
           slot,
           slots.id(slot),
           slots.jobs!.token(slot),
-          deadlineOf(slot) - this.#options.inherited.usedMs(slot)
+          deadlineOf(slot) - this.#options.inherited.usedMs(slot),
+          time.wallMs
         )
         if (!this.#isComplete) this.#options.inherited.add(reservations.of(slot)!)
         return this.#placeJob(slot)
@@ -137,8 +138,9 @@ export class Placement {
         tables.tubes.put(slot, time.dateMs)
         pauses.seen(slots.id(slot))
         return undefined
-      // Schedules are indexed by the scheduler, so there is nothing to do here.
+      // Schedules are indexed by the scheduler, and a result is found by the id of its job.
       case SlotState.schedule:
+      case SlotState.result:
         return undefined
       // A job queue never has slots in these states.
       case 0:
@@ -177,11 +179,6 @@ export class Placement {
     } else {
       this.place(slot, this.#out)
     }
-  }
-
-  /** Called after {@link set} if a slot's due time was corrected. */
-  corrected (slot: number): void {
-    this.#options.results.reorder(slot)
   }
 
   /** Keeps a job from being picked while a change to it is being committed, and re-indexes it afterwards. */
@@ -223,7 +220,7 @@ export class Placement {
     if (!this.#isComplete) return this.#placedEnd === 0
     const state = this.#options.tables.slots.state(slot)
     if (state === SlotState.limits || state === SlotState.schedule || state === SlotState.receipt) return true
-    if (state === SlotState.keyUsage) return true
+    if (state === SlotState.keyUsage || state === SlotState.result) return true
     return this.#options.tables.tubes.isInOrder(slot) && !this.#options.views.isReading
   }
 

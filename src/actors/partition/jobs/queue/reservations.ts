@@ -17,6 +17,10 @@ export interface Reservation extends HeapItem {
   readonly slot: number
   readonly token: number
   abandoned: Abandonment | undefined
+  /** When the attempt began. For one that this leader has inherited without that time, the latest that is possible. */
+  startMs: number
+  /** Whether `startMs` is only that bound. */
+  isStartUnknown?: boolean
   /** When this leader counted the job against its tube's rate limit, if it did. */
   chargedAt?: number
   /** Undoes what this leader has charged to the rate of the job's fairness key. */
@@ -33,6 +37,9 @@ export class Reservations {
 
   get count (): number {
     return this.#bySlot.size
+  }
+  get slots (): number[] {
+    return this.#bySlot.keys()
   }
   get next (): Reservation | undefined {
     return this.#deadlines.first
@@ -53,11 +60,11 @@ export class Reservations {
   }
 
   /** Records a reservation. An existing reservation with the same token keeps its deadline. */
-  set (slot: number, id: number, token: number, deadlineMs: number): void {
+  set (slot: number, id: number, token: number, deadlineMs: number, startMs: number): void {
     const known = this.#bySlot.get(slot)
     if (known?.token === token) return
     if (known !== undefined) this.end(slot)
-    const reservation: Reservation = { id, rank: deadlineMs, place: 0, slot, token, abandoned: undefined }
+    const reservation: Reservation = { id, rank: deadlineMs, place: 0, slot, token, abandoned: undefined, startMs }
     this.#bySlot.set(slot, reservation)
     const same = this.#byToken.get(token)
     if (same === undefined) this.#byToken.set(token, [reservation])

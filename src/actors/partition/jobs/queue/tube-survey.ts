@@ -65,13 +65,14 @@ export class TubeSurvey {
 
   /** Returns what only a survey tells about a tube. */
   figuresOf ({ totals }: Tube, oldestReadyMs: number, now: number): Partial<TubeCounts> {
-    const [sinceMs, put, deleted] = now - this.#periodMs >= rateMsMin
-      ? [this.#periodMs, totals.putAtPeriod, totals.deletedAtPeriod]
-      : [this.#previousMs, totals.putAtPrevious, totals.deletedAtPrevious]
+    const [sinceMs, put, deleted, figures] = now - this.#periodMs >= rateMsMin
+      ? [this.#periodMs, totals.putAtPeriod, totals.deletedAtPeriod, totals.figuresAtPeriod]
+      : [this.#previousMs, totals.putAtPrevious, totals.deletedAtPrevious, totals.figuresAtPrevious]
     const seconds = Math.max(1, now - sinceMs) / 1000
     return {
       putRate: (totals.put - put) / seconds,
       deletedRate: (totals.deleted - deleted) / seconds,
+      figureRates: totals.figures?.map((sum, i) => (sum - (figures?.[i] ?? 0)) / seconds),
       mayBeOlder: oldestReadyMs > now - this.#electedMs - takeoverMs
     }
   }
@@ -85,6 +86,9 @@ export class TubeSurvey {
       totals.deletedAtPrevious = totals.deletedAtPeriod
       totals.putAtPeriod = totals.put
       totals.deletedAtPeriod = totals.deleted
+      const before = totals.figuresAtPrevious = totals.figuresAtPeriod
+      // An idle tube keeps one copy for both.
+      if (totals.figures?.some((sum, i) => sum !== before?.[i]) === true) totals.figuresAtPeriod = [...totals.figures]
     })
   }
 }

@@ -38,9 +38,12 @@ export const StatusInTube = {
   blocked: 6,
   failed: 7,
   done: 8,
-  reserved: 9,
+  cancelled: 9,
+  /** A job of a flow that has ended as failed. */
+  givenUp: 10,
+  reserved: 11,
   /** A job superseded by a newer one with the same debounce id. It is neither queued nor counted. See debounces.ts. */
-  replaced: 10
+  replaced: 12
 } as const
 /** A flag in a job's status: the job was taken out of its tube's queue while a change to it is being committed. */
 export const picked = 16
@@ -51,15 +54,22 @@ export const taken = 32
 export const isReady = (status: number): boolean =>
   status % picked === StatusInTube.ready || status % picked === StatusInTube.urgent
 
-/** The number of jobs in each state. `ready` includes the `urgent` jobs. */
-export type JobCounts = Readonly<Record<JobState | 'urgent', number>>
+export const hasEnded = (status: number): boolean => status >= StatusInTube.done && status <= StatusInTube.givenUp
+
+/** The statuses that have a heap of the same name. */
+export const heapNames = ['ready', 'delayed', 'buried', 'blocked', 'failed', 'done', 'cancelled', 'givenUp'] as const
+
+/** The number of jobs in each state. `ready` includes `urgent`, and `done` includes `cancelled` and `givenUp`. */
+export type JobCounts = Readonly<Record<JobState | 'urgent' | 'cancelled' | 'givenUp', number>>
 
 /** A count for each {@link StatusInTube}. A typed array would take three times the memory of this plain one. */
-export const noCounts = (): number[] => [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]
+export const noCounts = (): number[] => [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]
 
 export function countsOf (byStatus: readonly number[]): JobCounts {
-  const [, , plain = 0, urgent = 0, delayed = 0, buried = 0, blocked = 0, failed = 0, done = 0, reserved = 0] = byStatus
-  return { urgent, ready: plain + urgent, delayed, buried, blocked, failed, done, reserved }
+  const [, , plain = 0, urgent = 0, delayed = 0, buried = 0, blocked = 0, failed = 0, ...rest] = byStatus
+  const [completed = 0, cancelled = 0, givenUp = 0, reserved = 0] = rest
+  const done = completed + cancelled + givenUp
+  return { urgent, ready: plain + urgent, delayed, buried, blocked, failed, done, cancelled, givenUp, reserved }
 }
 
 /** What counts towards quotas, for one tube or for all that a quota applies to. */
@@ -73,7 +83,7 @@ export interface TubeShare {
 export const noAccounts: readonly TubeShare[] = []
 
 const isUnfinished = (status: number): boolean =>
-  status !== StatusInTube.pause && status !== StatusInTube.done && status !== StatusInTube.replaced
+  status !== StatusInTube.pause && !hasEnded(status) && status !== StatusInTube.replaced
 
 /** What a tube has done since this replica became the leader. It outlasts the moments in which the tube is empty. */
 export class TubeTotals {
@@ -83,11 +93,15 @@ export class TubeTotals {
   timeouts = 0
   pauses = 0
   exhausted = 0
+  /** See attempt-figures.ts. It is undefined until the first attempt. */
+  figures: number[] | undefined = undefined
   /** Earlier values, from which tube-survey.ts computes rates. */
   putAtPeriod = 0
   deletedAtPeriod = 0
   putAtPrevious = 0
   deletedAtPrevious = 0
+  figuresAtPeriod: readonly number[] | undefined = undefined
+  figuresAtPrevious: readonly number[] | undefined = undefined
   /** When the tube was last dropped, to the second. */
   droppedMs = -Infinity
 }
@@ -105,6 +119,8 @@ export class Tube implements HeapItem {
   readonly blocked: IndexHeap
   readonly failed: IndexHeap
   readonly done: IndexHeap
+  readonly cancelled: IndexHeap
+  readonly givenUp: IndexHeap
   /** The tube's job counts by {@link StatusInTube}, including jobs with an uncommitted change. */
   readonly #counts = noCounts()
   /** The ready jobs by fairness key. Undefined until keys matter in the tube, then the same object as {@link ready}. */
@@ -151,13 +167,15 @@ export class Tube implements HeapItem {
     this.blocked = heap('due')
     this.failed = heap('due')
     this.done = heap('due')
+    this.cancelled = heap('due')
+    this.givenUp = heap('due')
   }
 
   count (status: number, change: number): void {
     this.#counts[status]! += change
     this.#countStored(change)
     if (isUnfinished(status)) this.addToAccounts('jobs', change)
-    else if (status === StatusInTube.done) this.addToAccounts('results', change)
+    else if (hasEnded(status)) this.addToAccounts('results', change)
   }
 
   #countStored (change: number): void {
@@ -267,13 +285,13 @@ export class Tube implements HeapItem {
     assert(this.pause !== -1 || this.pauseMs === 0, 'only a paused tube has a length of its pause')
     assert(this.running === slots.filter(isRunning).length, 'the running jobs are those that are taken or reserved')
     const members = new Set(slots)
-    for (const state of ['ready', 'delayed', 'buried', 'blocked', 'failed', 'done'] as const) {
+    for (const state of heapNames) {
       const belongs = (slot: number): boolean =>
         statuses[slot] === StatusInTube[state] || (state === 'ready' && statuses[slot] === StatusInTube.urgent)
       assert(this[state].count === slots.filter(belongs).length, 'every job that is not picked is in its heap')
       this[state].checkInvariants(slot => members.has(slot) && belongs(slot))
     }
-    const unfinished = slots.filter(slot => slot !== this.pause && statuses[slot]! % picked !== StatusInTube.done)
+    const unfinished = slots.filter(slot => slot !== this.pause && !hasEnded(statuses[slot]! % picked))
     this.keys?.checkKeyInvariants(
       unfinished,
       { running: isRunning, starting: slot => statuses[slot]! >= taken, holds: slot => holders.has(slot) },

@@ -2,13 +2,15 @@
  * The leader's tubes, and the order in which jobs leave each state.
  *
  * ```
- *   ready     by priority, then id      claimed by workers; see keys.ts for jobs with keys
+ *   ready     by priority, then place   claimed by workers; see keys.ts for jobs with keys
  *   delayed   by due time               ready when due
  *   buried    by time of burial         kicked by a client
  *   blocked   by due time, then id      placed again when its children have finished
  *   failed    by due time, then id      placed again when its buried descendants are kicked
  *   done      by expiry                 removed, see results.ts
  * ```
+ * A job's place is its id, or that of the debounced job which it has replaced.
+ *
  * {@link Tubes.put} adds a job to the heap for its state. A job with an uncommitted change is in no heap, so it cannot
  * be chosen again. For concurrency limits, a job is *running* from the moment it is picked for a worker until the end
  * of its reservation commits. Counting it that early stops two workers from both taking the last place.
@@ -19,15 +21,19 @@ import { resized } from '../../../../base/collections/columns.ts'
 import { Heap } from '../../../../base/collections/heap.ts'
 import { IndexHeap, type IndexOrder, Places } from '../../../../base/collections/index-heap.ts'
 import { Numbered } from '../../../../base/collections/numbered.ts'
-import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
+import { PagedNumbers } from '../../../../base/collections/paged-numbers.ts'
+import { noFigures } from '../../../../protocol/domain/attempt-figures.ts'
+import type { RecordState } from '../../../../protocol/domain/record-states.ts'
 import type { JobTable } from '../../../../storage/pending/job-table.ts'
 import { type PendingSlots, SlotState } from '../../../../storage/pending/slots.ts'
 import type { BusySlots } from '../../pending/busy-slots.ts'
-import { isJob } from '../job-slots.ts'
+import { SlotTrees } from '../flows/slot-trees.ts'
+import { atOnce, isJob, outcomeOf, resultBytesOf, valueBytesOf } from '../job-slots.ts'
 import { type Key, type Keys, type KeysOptions, type KeyTimer, SlotKeys } from '../limits/keys.ts'
 import type { Limiter } from '../limits/limiter.ts'
 import {
   countsOf,
+  hasEnded,
   isReady,
   type JobCounts,
   noAccounts,
@@ -54,9 +60,19 @@ const emptiedMsMax = 900_000
 /** A replaced job holds its key until it is cancelled, by which time its successor has inherited the hold. */
 const mayHold = (status: number): boolean => status === StatusInTube.delayed || status === StatusInTube.replaced
 
+const endStatuses = { completed: StatusInTube.done, cancelled: StatusInTube.cancelled, failed: StatusInTube.givenUp }
+/** The state of a job's record for each {@link StatusInTube}. */
+const statesByStatus: Array<RecordState | undefined> = []
+for (const [name, status] of Object.entries(StatusInTube)) {
+  const others = { pause: undefined, urgent: 'ready', givenUp: 'failed', replaced: 'cancelled' } as const
+  statesByStatus[status] = name in others ? others[name as keyof typeof others] : name as RecordState
+}
+
 export interface TubesOptions {
   /** Returns a job's status if other jobs keep it from running. When the result changes, call `Tubes.put` again. */
   readonly heldAs?: (slot: number) => 'blocked' | 'failed' | 'replaced' | undefined
+  /** Returns the place of a job that becomes ready, or 0 if that is its id. */
+  readonly placeOf?: (slot: number) => number
   /** Returns the time by which the rates of fairness keys go. */
   readonly now?: () => number
   /** Called when a fairness key of the tube is no longer held or throttled. */
@@ -67,6 +83,7 @@ export interface TubesOptions {
 
 export class Tubes {
   readonly #heldAs: TubesOptions['heldAs']
+  readonly #placeOf: TubesOptions['placeOf']
   readonly #accountsOf: TubesOptions['accountsOf']
   readonly #slots: PendingSlots
   readonly #jobs: JobTable
@@ -76,6 +93,15 @@ export class Tubes {
   #tubeOf = new Uint32Array(0)
   /** When each slot became ready, in seconds since 1970. */
   #readySince = new Uint32Array(0)
+  /** The same in milliseconds, only for the jobs that became ready later than at their put or due time. */
+  readonly #readyAgainMs = new PagedNumbers()
+  /** The places of ready jobs, where they differ from the ids. They must not change while a job is in a heap. */
+  readonly #ranks = new PagedNumbers()
+  /**
+   * Lists the *parked* jobs, which are neither ready nor reserved, under the store's number for their fairness key. The
+   * others can be found by their key without it, and so cost nothing here.
+   */
+  readonly #parked = new SlotTrees()
   /** What each slot adds to its tube's `bytes`. The store has already forgotten it when a job ends. */
   #sizes = new Uint32Array(0)
   readonly #slotKeys = new SlotKeys()
@@ -96,16 +122,19 @@ export class Tubes {
 
   constructor (
     slots: PendingSlots,
-    { heldAs, now = () => 0, keyOpened, keyUsageChanged, accountsOf }: TubesOptions = {}
+    { heldAs, placeOf, now = () => 0, keyOpened, keyUsageChanged, accountsOf }: TubesOptions = {}
   ) {
     this.#accountsOf = accountsOf
     this.#now = now
     this.#heldAs = heldAs
+    this.#placeOf = placeOf
     this.#slots = slots
     const jobs = this.#jobs = slots.jobs!
+    const ranks = this.#ranks
     this.#byPriority = (a, b) => {
       const [first, second] = [jobs.priority(a), jobs.priority(b)]
-      return first !== second ? first < second : slots.id(a) < slots.id(b)
+      if (first !== second) return first < second
+      return ranks.isEmpty ? slots.id(a) < slots.id(b) : (ranks.get(a) || slots.id(a)) < (ranks.get(b) || slots.id(b))
     }
     this.#byDue = (a, b) => slots.due(a) !== slots.due(b) ? slots.due(a) < slots.due(b) : slots.id(a) < slots.id(b)
     this.#keysOptions = tube => ({
@@ -219,6 +248,35 @@ export class Tubes {
     return this.#heldAs?.(slot) !== undefined
   }
 
+  /** Returns the state of the record in a slot, or undefined if that is no job of this tube. */
+  stateIn (tube: Tube, slot: number): RecordState | undefined {
+    return this.#tubeOf[slot] === tube.id ? statesByStatus[this.#statuses[slot]! % picked] : undefined
+  }
+
+  /** Returns the jobs of all tubes that have this fairness key, and are neither ready nor reserved. */
+  parkedWith (keyNumber: number): number[] {
+    return this.#parked.children(keyNumber)
+  }
+
+  /** Returns the figures of the attempts in a job's tube, for the caller to add to. */
+  figuresOf (slot: number): number[] {
+    return (this.#tube(slot).totals.figures ??= noFigures())
+  }
+
+  /** Returns when a job last became ready. */
+  readyMsOf (slot: number, putMs: number): number {
+    return Math.max(putMs, this.#slots.due(slot), this.#readyAgainMs.get(slot))
+  }
+
+  /** Returns a function that gives a job its present waiting time back. */
+  saveAge (slot: number): () => void {
+    const [since, againMs] = [this.#readySince[slot]!, this.#readyAgainMs.get(slot)]
+    return () => {
+      this.#readySince[slot] = since
+      this.#readyAgainMs.set(slot, againMs)
+    }
+  }
+
   limiterOf (slot: number): Limiter | undefined {
     return this.#tube(slot).limiter
   }
@@ -253,11 +311,16 @@ export class Tubes {
 
   /** Updates a tube's heaps and counters to match the stored state of a job or pause, and returns the tube. */
   put (slot: number, dateMs: DueMs): Tube {
-    const wasReady = isReady(this.#statuses[slot]!)
+    const before = (this.#statuses[slot] ?? 0) % picked
     const status = this.#statusOf(slot, dateMs)
     const tube = this.#uncount(slot, status === StatusInTube.reserved) ?? this.#enter(slot)
     this.#statuses[slot] = status
-    if (isReady(status) && !wasReady) this.#readySince[slot] = dateMs / 1000
+    if (isReady(status) && !isReady(before)) {
+      this.#readySince[slot] = dateMs / 1000
+      const isDue = before === StatusInTube.delayed && this.#slots.due(slot) !== atOnce
+      if (before !== 0 && !isDue) this.#readyAgainMs.set(slot, dateMs)
+    }
+    if (this.#slots.optional.has(slot)) this.#index(slot, status)
     this.#count(tube, status, 1)
     tube.bytes += this.#sizes[slot] = this.#sizeOf(slot)
     this.#heapOf(tube, status)?.add(slot)
@@ -266,10 +329,17 @@ export class Tubes {
       this.#holders.add(slot)
       tube.withKeys().countHolds(slot, 1)
     }
-    if (status === StatusInTube.done) tube.keys?.leave(slot)
+    if (hasEnded(status)) tube.keys?.leave(slot)
     if (status === StatusInTube.pause) tube.pause = slot
     if (status === StatusInTube.pause || status === StatusInTube.delayed) this.time(tube)
     return tube
+  }
+
+  /** Notes the place of a ready job, or the fairness key of a parked one. */
+  #index (slot: number, status: number): void {
+    if (isReady(status)) return this.#ranks.set(slot, this.#placeOf?.(slot) ?? 0)
+    const keyNumber = status === StatusInTube.reserved ? 0 : this.#slots.optional.textNumber(slot, 'key')
+    if (keyNumber !== 0) this.#parked.attach(slot, keyNumber)
   }
 
   /** Makes a job unavailable while a change commits. Returns the job's tube, or undefined if the job has none yet. */
@@ -298,6 +368,7 @@ export class Tubes {
   end (slot: number): Tube | undefined {
     const tube = this.#uncount(slot)
     tube?.keys?.leave(slot)
+    this.#readyAgainMs.set(slot, 0)
     return tube
   }
 
@@ -311,13 +382,15 @@ export class Tubes {
     if (status >= taken) tube.keys?.endStart(slot, isReserved)
     if (mayHold(status % picked) && this.#holders.delete(slot)) tube.keys!.countHolds(slot, -1)
     this.#statuses[slot] = 0
+    this.#ranks.set(slot, 0)
+    this.#parked.detach(slot)
     return tube
   }
 
   /** Whether the job is in one of its tube's heaps, which means that it is neither reserved nor being changed. */
   isInOrder (slot: number): boolean {
     const status = this.#statuses[slot] ?? 0
-    return status >= StatusInTube.ready && status <= StatusInTube.done
+    return status >= StatusInTube.ready && status <= StatusInTube.givenUp
   }
 
   /** Called when the store moves a job to another index. The job must satisfy {@link isInOrder} or be in no tube. */
@@ -329,6 +402,12 @@ export class Tubes {
     this.#sizes[to] = this.#sizes[from]!
     for (const column of [this.#statuses, this.#tubeOf, this.#readySince]) column[to] = column[from]!
     this.#statuses[from] = 0
+    for (const column of [this.#ranks, this.#readyAgainMs]) {
+      column.set(to, column.get(from))
+      column.set(from, 0)
+    }
+    this.#parked.detach(from)
+    if (!isReady(this.#statuses[to]!)) this.#index(to, this.#statuses[to]!)
   }
 
   /** Returns how long the oldest ready job has been ready. Only `slotsMax` jobs near the front are examined. */
@@ -404,16 +483,16 @@ export class Tubes {
   }
 
   #sizeOf (slot: number): number {
-    return this.#slots.state(slot) === SlotState.pause ? 0 : Math.max(0, this.#slots.bodyBytes(slot) - bodyHeadBytes)
+    return Math.max(0, valueBytesOf(this.#slots, slot) + resultBytesOf(this.#slots, slot))
   }
 
   #statusOf (slot: number, dateMs: DueMs): number {
     const state = this.#slots.state(slot)
     if (state === SlotState.pause) return StatusInTube.pause
     if (state === SlotState.reserved) return StatusInTube.reserved
-    if (state === SlotState.buried) return StatusInTube.buried
-    if (state === SlotState.done) return StatusInTube.done
+    if (state === SlotState.done) return endStatuses[outcomeOf(this.#slots, slot) ?? 'completed']
     const held = this.#heldAs?.(slot)
+    if (state === SlotState.buried && held !== 'replaced') return StatusInTube.buried
     if (held !== undefined) return StatusInTube[held]
     if (this.#slots.due(slot) > dateMs) return StatusInTube.delayed
     return this.#jobs.priority(slot) < urgentBelow ? StatusInTube.urgent : StatusInTube.ready
@@ -434,6 +513,10 @@ export class Tubes {
         return tube.failed
       case StatusInTube.done:
         return tube.done
+      case StatusInTube.cancelled:
+        return tube.cancelled
+      case StatusInTube.givenUp:
+        return tube.givenUp
       default:
         return undefined
     }
@@ -444,7 +527,7 @@ export class Tubes {
     const tube = this.get(this.#jobs.tube(slot))
     this.#tubeOf[slot] = tube.id
     const key = this.#slots.optional.text(slot, 'key')
-    if (key !== '') tube.withKeys().enter(slot, key)
+    if (key !== '' && this.#slots.state(slot) !== SlotState.done) tube.withKeys().enter(slot, key)
     return tube
   }
 
@@ -467,17 +550,20 @@ export class Tubes {
     for (let slot = 0; slot < slots.end; slot++) {
       const isPause = slots.state(slot) === SlotState.pause
       assert(this.isNew(slot) !== (isPause || isJob(slots, slot)), 'the tubes hold exactly the jobs and pauses')
-      assert(
-        (this.#slotKeys.of(slot)?.name ?? '') === (isJob(slots, slot) ? slots.optional.text(slot, 'key') : ''),
-        'a job is under its own key'
-      )
+      const state = isJob(slots, slot) ? slots.state(slot) : 0
+      const key = state === 0 || state === SlotState.done ? '' : slots.optional.text(slot, 'key')
+      assert((this.#slotKeys.of(slot)?.name ?? '') === key, 'a job is under its own key')
+      const isParked = state !== 0 && state !== SlotState.reserved && !isReady(this.#statuses[slot]!)
+      const keyNumber = isParked ? slots.optional.textNumber(slot, 'key') : 0
+      assert(this.#parked.parent(slot) === (keyNumber || -1), 'a parked job is listed under its key')
+      assert(this.#ranks.get(slot) === 0 || isReady(this.#statuses[slot]!), 'only a ready job has a place')
       if (this.isNew(slot)) continue
       const [status, tube] = [this.#statuses[slot]!, this.#tube(slot)]
       assert(tube === this.find(this.#jobs.tube(slot)), 'a job is in its own tube')
       assert(isPause === (tube.pause === slot), 'a tube knows its pause')
       // A picked job learns of changes to other jobs when it is placed again. A delayed one may be overdue.
       const expected = this.#statusOf(slot, status % picked === StatusInTube.delayed ? 0 : Infinity)
-      const mayLag = status >= picked && slots.state(slot) === SlotState.job
+      const mayLag = status >= picked && (state === SlotState.job || state === SlotState.buried)
       assert(mayLag || status % picked === expected, 'the status of a job follows from its stored state')
       // A job whose body could not be read stays taken until its timer returns it.
       assert(status < picked || status >= taken || busy.has(slot), 'a job is picked only while it is locked')

@@ -1,5 +1,6 @@
 /** The requests for the schedules of a partition or of the job queue. Each gets {@link SchedulesFound}. */
 import type { JobFields } from '../../../../protocol/domain/job-fields.ts'
+import type { OwnRetries } from '../../../../protocol/domain/job-options.ts'
 import type { Owner } from '../../../../protocol/domain/owner.ts'
 import type { Timing } from '../../../../protocol/domain/schedules/timing.ts'
 import type { Reply, Request } from '../../../../runtime/actor.ts'
@@ -9,7 +10,7 @@ import type { FromClient, NewJob } from '../../jobs/messages.ts'
  * The message or job that a schedule creates each time it runs. A message has no `tube`, and a job has no `key` or
  * `headers`. A receiver that keeps the byte fields must copy them.
  */
-export interface RunTemplate extends Omit<JobFields, 'key'> {
+export interface RunTemplate extends Omit<JobFields, 'key'>, OwnRetries {
   readonly value: Uint8Array | null
   readonly key: Uint8Array | null
   readonly headers: ReadonlyArray<{ readonly key: string, readonly value: Uint8Array | null }>

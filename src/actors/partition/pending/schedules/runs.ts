@@ -1,6 +1,7 @@
 /** A schedule creates either messages or jobs. These interfaces hide how the two differ in writes and ACL checks. */
 import type { Operation } from '../../../../protocol/domain/acl.ts'
 import { jobFields } from '../../../../protocol/domain/job-fields.ts'
+import { hasOwnRetries } from '../../../../protocol/domain/job-options.ts'
 import type { Offset } from '../../../../base/ids.ts'
 import type { EntryWriter } from '../../../../storage/pending/entries.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
@@ -59,7 +60,7 @@ export interface Runs {
 
 /** A schedule has columns only for a job's `key` and `keepMs`, so the payload must hold other options and children. */
 export const needsPacking = (template: RunTemplate): boolean =>
-  template.onChildFailure !== undefined || (template.descendants?.length ?? 0) > 0 ||
+  template.onChildFailure !== undefined || (template.descendants?.length ?? 0) > 0 || hasOwnRetries(template) ||
   jobFields.some(({ field }) => field !== 'key' && field !== 'keepMs' && Boolean(template[field]))
 
 /** Returns the tubes that a scheduled job's descendants use, apart from the job's own tube. */
