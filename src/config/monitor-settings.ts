@@ -44,7 +44,7 @@ export const monitorSettings = {
   ),
   monitorSeries: setting(
     'monitor.series',
-    2000,
+    4000,
     integer(0, 20_000),
     'Maximum number of time series that the history keeps for topics, groups and tubes; each takes 2.6 KB'
   ),

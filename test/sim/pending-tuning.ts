@@ -33,6 +33,7 @@ export function tunePending (
     adjust(shrinkLimits, { keptSizeMax: 64, stepMoves: 2 }),
     adjust(slackLimits, isBrief ? { segmentsMax: 0.25 } : {}),
     adjust(jobLimits, { resultsMax: workflows?.resultsMax ?? jobLimits.resultsMax }),
+    adjust(jobLimits, workflows === undefined ? {} : { valuesBytesMax: 1000 }),
     slowBodies(world, shape.bodiesMs),
     slowStoreLoads(world, shape.bodiesMs),
     ...delays?.wheelRepeats === true ? [repeatSlots(world)] : [],

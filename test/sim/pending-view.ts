@@ -163,7 +163,7 @@ export class PlainSlots {
 function slotAfter (one: Written, slot: PlainSlot | undefined): PlainSlot | undefined {
   if (one.type === ControlType.put || one.type === ControlType.relocated) return slotOf(one)
   if (one.type !== ControlType.change || slot === undefined) return undefined
-  const valueOf = (column: keyof typeof Changed): number => ((one.which & Changed[column]) === 0 ? slot : one)[column]
+  const valueOf = (column: Exclude<keyof typeof Changed, 'noKey'>): number => ((one.which & Changed[column]) === 0 ? slot : one)[column]
   const endsJump = slot.optional.beganMs !== undefined && valueOf('due') !== slot.due
   const kept = endsJump ? present({ ...slot.optional, ...noJump }) : slot.optional
   return {
@@ -173,7 +173,7 @@ function slotAfter (one: Written, slot: PlainSlot | undefined): PlainSlot | unde
     attempts: valueOf('attempts'),
     crashes: valueOf('crashes'),
     token: valueOf('token'),
-    ownId: slot.ownId,
+    ownId: (one.which & Changed.noKey) === 0 ? slot.ownId : '',
     tube: slot.tube,
     bodyBytes: slot.bodyBytes,
     optional: one.optional === none ? kept : present({ ...kept, ...one.optional })

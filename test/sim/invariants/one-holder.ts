@@ -50,7 +50,7 @@ export class OneHolder implements Invariant {
   }
 
   #committed ({ type, id, state, token, which, slot }: Counted): void {
-    if (type !== ControlType.change || (which & Changed.state) === 0) return
+    if (type !== ControlType.change || (which & Changed.state) === 0 || state === SlotState.done) return
     const nowMs = this.#promises.nowMs()
     const held = slot?.state === SlotState.reserved ? this.#byToken.get(`${id}/${slot.token}`) : undefined
     if (held !== undefined && held.untilMs > nowMs) {

@@ -1,6 +1,7 @@
 /**
  * A job that is done stays as it has ended until it expires or results exceed their budget, and each waiter is told
- * just that: its outcome, and the result of the worker that ended it.
+ * just that: its outcome, and the result of the worker that ended it. It may lose its value, but never an idempotency
+ * key that a client has chosen.
  *
  * Relocation changes no column of any slot.
  */
@@ -58,18 +59,21 @@ export class ResultStands implements Invariant {
     slots: TimedStep['slots'],
     dateMs: () => number
   ): string | undefined {
-    const { state, tube, token, due, optional } = slot!
+    const { state, tube, token, due, optional, ownId, bodyBytes } = slot!
     const atMs = this.#promises.nowMs()
     if (state === SlotState.done) {
       if (after !== undefined) {
-        const { beganMs, otherBeganMs } = optional
+        const { beganMs, otherBeganMs, hasValue } = optional
         this.#ended.set(id, { ...this.#ended.get(id)!, slot: after })
-        return difference(id, { ...after, due, optional: { ...after.optional, beganMs, otherBeganMs } }, slot)
+        const losesValue = hasValue === 1 && after.optional.hasValue === undefined
+        const columns = { ...after.optional, beganMs, otherBeganMs, ...losesValue && { hasValue } }
+        return difference(id, { ...after, due, optional: columns, ...losesValue && { bodyBytes } }, slot)
       }
       const others = [...slots.values()].filter(other => other.state === SlotState.done).length
       // A result that was dated by a clock far ahead expires by the time that has really passed.
       const hadItsTime = atMs - (this.#ended.get(id)?.atMs ?? atMs) > Number(optional.keepMs ?? 0)
-      const isEarly = due > dateMs() && !hadItsTime && others < this.#promises.resultsMax
+      const isEvicted = others >= this.#promises.resultsMax && (ownId === '' || optional.isRun === 1)
+      const isEarly = due > dateMs() && !hadItsTime && !isEvicted
       return isEarly ? `removes the result of job ${id} ${due - dateMs()} ms early` : undefined
     }
     if (tube === '' || (after !== undefined && after.state !== SlotState.done)) return undefined

@@ -73,6 +73,11 @@ t.test('waiting-keys', async t => {
   t.same(stdout.match(/\w+(?= \| hold \| \d)/g), ['memory', 'SQLite', 'ringmq'])
 })
 
+t.test('job-lookups', async t => {
+  const { stdout } = await runProgram(process.execPath, ['bench/job-lookups.ts', '--smoke'], { withinMs: 300_000 })
+  t.equal(stdout.match(/^(\| [\d,.]+ ){5}\|$/gm)?.length, 2)
+})
+
 t.test('backup', async t => {
   const { stdout } = await runProgram(process.execPath, ['bench/backup.ts', '--smoke'], { withinMs: 300_000 })
   t.match(stdout, /^\| second backup after 1 MB of writes, MB uploaded \| 1\.\d+ \|$/m)

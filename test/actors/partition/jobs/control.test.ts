@@ -57,18 +57,6 @@ const finishOf = ({ id, token }: { id: number, token: number }): object => ({
 })
 const limitsOf = (limits: object): object => limitsRequest(limits, 'a')
 const debounced = { debounceId: 'd', keepMs: hourMs }
-
-t.test('the kick of a buried job that was debounced is reported for the log', async t => {
-  const reports: unknown[] = []
-  const jobs = await open(t, {}, { jobs: { onDebouncedKick: (...report) => reports.push(report) } })
-  const id = await put(jobs, 'old', debounced)
-  for (const to of ['buried', 'ready', 'buried'] as const) await jobs.finish(id, 0, to)
-  t.has(await jobs.call({ kind: 'kick-jobs', tube: 'a', limit: 9 }), { count: 1, debounced: 1 })
-  await jobs.finish(await put(jobs, 'plain'), 0, 'buried')
-  await jobs.call({ kind: 'kick-jobs', tube: 'a', limit: 9 })
-  await jobs.finish(await put(jobs, 'plain', { delayMs: hourMs }), 0, 'ready')
-  t.same(reports, [['a', 1], ['a', 1]])
-})
 const tree = { name: 'root', keepMs: hourMs, children: [{ name: 'middle', children: leaves('a', 'b') }, { name: 'c' }] }
 
 t.test('a retried put that stored jobs or found its key taken gets its first response after they end', async t => {

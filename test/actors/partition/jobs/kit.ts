@@ -26,6 +26,16 @@ export function finishRequest ({ id, token = 0 }: { id: number, token?: number }
   return { kind: 'finish-job', id, token, to, delayMs: 0, priority: -1, ...more }
 }
 
+export const searchRequest = (search: object, tube = 'default'): object => ({
+  kind: 'find-job',
+  id: 0,
+  tube,
+  state: 'ready',
+  limit: 1,
+  withBody: true,
+  search: { text: '', inAnyState: true, cursor: '', withFinished: true, ...search }
+})
+
 export class Jobs {
   readonly cluster: PartitionCluster
   leader: Replying

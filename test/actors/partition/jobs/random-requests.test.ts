@@ -6,8 +6,9 @@ import t from 'tap'
 import { jobLimitsOf } from '../../../../src/actors/partition/jobs/job-limits.ts'
 import { type RandomSource, seededRandom } from '../../../../src/base/prng.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { recordStates } from '../../../../src/protocol/domain/record-states.ts'
 import { testSeeds } from '../../../support/seeds.ts'
-import { finishRequest, jobOf, type Jobs, limitsRequest, setUp } from './kit.ts'
+import { finishRequest, jobOf, type Jobs, limitsRequest, searchRequest, setUp } from './kit.ts'
 import { countsOf, waitRequest } from './results-kit.ts'
 
 const stepCount = 240
@@ -66,6 +67,8 @@ class Clients {
       this.of<object>(
         { kind: 'claim-job', id, token },
         { kind: 'cancel-job', id, retry },
+        finishRequest({ id }, 'deleted', { from: 'done', retry }),
+        searchRequest({ states: [this.of(...recordStates)], key: this.of('', 'k') }, tube),
         { kind: 'extend-job', ...held, progress: Buffer.from('p') },
         { kind: 'abandon-jobs', tokens: [held.token || 1, token - 1 || 1], postpone: this.of(true, false) },
         { kind: 'kick-jobs', tube, limit: 2 },
@@ -109,7 +112,7 @@ class Clients {
     const onChildFailure = this.of('fail', 'run')
     return this.of(
       [job({}), job({})],
-      [job({ ownId: 'once' })],
+      [job({ ownId: 'once', mustMatch: this.of(true, undefined) })],
       [job({ tube: 'a', debounceId: 'd' })],
       [1, 3, 3, undefined].map(parent => job({ parent, onChildFailure }))
     )
@@ -125,7 +128,10 @@ class Clients {
       this.#expectBody(id, body)
       this.#held.push({ id, token: request.token })
     }
-    const isCompletion = request.to === 'deleted' && request.retry === undefined && reply.isDone && !reply.isRepeated
+    for (const { id, state, value, body } of reply.kind === 'job-found' ? reply.jobs : []) {
+      if (state !== 'done' || value !== undefined) this.#expectBody(id, value ?? body)
+    }
+    const isCompletion = request.to === 'deleted' && (request.retry ?? request.from) === undefined && reply.isDone && !reply.isRepeated
     if (isCompletion && this.completed.has(request.id)) this.problems.push(`job ${request.id} has ended twice`)
     if (isCompletion) this.completed.add(request.id)
   }
@@ -161,7 +167,7 @@ function disturb ({ cluster, leader }: Jobs, clients: Clients): void {
 
 for (const seed of testSeeds(1)) {
   t.test(`seed ${seed}`, async t => {
-    const jobLimits = { ...jobLimitsOf(), receiptsMax: 20, resultsMax: 4 }
+    const jobLimits = { ...jobLimitsOf(), receiptsMax: 20, resultsMax: 4, resultsBytesMax: 2, valuesBytesMax: 20 }
     const jobs = await setUp({ seed, jobs: { jobLimits } })
     const { cluster } = jobs
     const clients = new Clients(jobs, seed)

@@ -138,7 +138,7 @@ t.test('beyond their budget, the oldest results go, but not those that a parent 
   t.same(await statuses(jobs, ...ids), ['unknown', 'completed b!', 'completed c!'])
   const { root } = await putTree(jobs, { name: 'root', children: leaves('x', 'y') })
   await complete(jobs, 'x', '1234567')
-  t.same(await statuses(jobs, ...ids), ['unknown', 'unknown', 'completed c!'])
+  t.same(await statuses(jobs, ...ids), ['unknown', 'completed dropped', 'completed c!'])
   await complete(jobs, 'y', '1234')
   t.same(await childrenOf(jobs, root), ['completed 1234567', 'completed dropped'])
   t.match(countsOf(jobs), { resultBytes: 9, evictedResults: 2, droppedResults: 1, ready: 1 })

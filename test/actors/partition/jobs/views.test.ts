@@ -58,15 +58,13 @@ t.test('a job shows its whole history', async t => {
 
 t.test('a job shows its options, its place in a flow and its outcome', async t => {
   const jobs = await open(t)
-  const names = 'keepMs keepFailedMs debounceId wasDebounced parent onChildFailure children unfinishedChildren outcome'
+  const names = 'keepMs keepFailedMs debounceId parent onChildFailure children unfinishedChildren outcome'
   const optionsOf = async (id: number): Promise<object> =>
     Object.fromEntries(Object.entries(await jobs.find(id)).filter(([name]) => names.split(' ').includes(name)))
   const id = await jobs.put('x', { keepMs: 500, keepFailedMs: 900, debounceId: 'd' })
   t.strictSame(await optionsOf(id), { keepMs: 500, keepFailedMs: 900, debounceId: 'd' })
   await jobs.finish(id, 0, 'buried')
-  t.strictSame(await optionsOf(id), { keepMs: 500, keepFailedMs: 900, wasDebounced: true })
-  await jobs.finish(id, 0, 'ready')
-  t.strictSame(await optionsOf(id), { keepMs: 500, keepFailedMs: 900 })
+  t.strictSame(await optionsOf(id), { keepMs: 500, keepFailedMs: 900, debounceId: 'd' })
   await jobs.finish(id, 0, 'deleted')
   t.match(await jobs.find(id), { state: 'done', outcome: 'cancelled', remainingMs: 490, delayMs: 0 })
   const { root, a } = await putTree(jobs, { name: 'root', children: leaves('a', 'b') }, 'run')
@@ -95,9 +93,11 @@ t.test('a tube shows its counts, its users and its pause', async t => {
   const totals = { put: 8, deleted: 1, timeouts: 0, pauses: 1, exhausted: 0, completed: 0 }
   const pause = { heldBy: 'pause', pauseMs: 700, pauseLeftMs: 690 }
   const users = { waiting: 1, using: 3, watching: 4 }
-  t.strictSame(await jobs.tubes('default'), [{
+  t.strictSame((await jobs.tubes('default')).map(({ figures, ...tube }) => tube), [{
     name: 'default',
     ...states,
+    cancelled: 0,
+    givenUp: 0,
     bytes: options.length * 'x'.length + 'younger'.length,
     oldestReadyMs,
     ...users,
