@@ -25,7 +25,7 @@ const put = (key: string, length: number): Promise<number[]> =>
   task.putBatch(Array.from({ length }, (_, value) => ({ value, key, delay: value % 2 === 0 ? 0 : '1d' })))
 
 async function passOtherJob (): Promise<void> {
-  await otherQueue.put({ topic: 'mails', body: '' })
+  await otherQueue.put('mails', '')
   await otherQueue.delete((await otherQueue.reserve('mails'))!)
 }
 

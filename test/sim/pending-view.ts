@@ -163,7 +163,8 @@ export class PlainSlots {
 function slotAfter (one: Written, slot: PlainSlot | undefined): PlainSlot | undefined {
   if (one.type === ControlType.put || one.type === ControlType.relocated) return slotOf(one)
   if (one.type !== ControlType.change || slot === undefined) return undefined
-  const valueOf = (column: Exclude<keyof typeof Changed, 'noKey'>): number => ((one.which & Changed[column]) === 0 ? slot : one)[column]
+  const valueOf = (column: Exclude<keyof typeof Changed, 'noKey'>): number =>
+    ((one.which & Changed[column]) === 0 ? slot : one)[column]
   const endsJump = slot.optional.beganMs !== undefined && valueOf('due') !== slot.due
   const kept = endsJump ? present({ ...slot.optional, ...noJump }) : slot.optional
   return {

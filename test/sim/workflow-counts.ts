@@ -40,14 +40,16 @@ const kinds: Readonly<Record<string, (one: Counted, step: TimedStep) => boolean>
   'results': one => enters(one, SlotState.done) && outcomeOf(one.after) === 'completed',
   'evicted-results': ({ slot, after, entry }) =>
     slot?.state === SlotState.done && after === undefined && slot.due > dateOf(entry),
-  'evicted-values': ({ slot, after }) => slot?.optional.hasValue === 1 && after !== undefined && !after.optional.hasValue,
+  'evicted-values': ({ slot, after }) =>
+    slot?.optional.hasValue === 1 && after !== undefined && !after.optional.hasValue,
   'last-errors': ({ slot, after }) => after?.optional.lastError !== undefined && slot?.optional.lastError === undefined,
   'parents-reserved': (one, { slots }) =>
     enters(one, SlotState.reserved) && slots.values().some(({ optional }) => optional.parent === one.id),
   'failed-children': one => enters(one, SlotState.done) && outcomeOf(one.after) === 'failed',
   'cancelled-jobs': one => enters(one, SlotState.done) && outcomeOf(one.after) === 'cancelled',
   'cancelled-reservations': ({ slot, after }) => slot?.state === SlotState.reserved && outcomeOf(after) === 'cancelled',
-  'replaced-jobs': ({ slot, after }) => slot?.optional.debounceId !== undefined && outcomeOf(slot) === undefined && outcomeOf(after) === 'cancelled',
+  'replaced-jobs': ({ slot, after }) =>
+    slot?.optional.debounceId !== undefined && outcomeOf(slot) === undefined && outcomeOf(after) === 'cancelled',
   'late-debounced-puts': one => isPut(one) && outcomeOf(one.after) === 'cancelled',
   'receipts': one => enters(one, SlotState.receipt),
   'under-concurrency': (one, step) => isIn(one, step, 'concurrency'),

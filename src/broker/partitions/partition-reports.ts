@@ -14,7 +14,6 @@ import { RetentionReport, type RetentionReportOptions } from '../../storage/main
 import type { RepairReport } from '../../replication/replica/repair/options.ts'
 import type { RoundOutcome } from '../../storage/log/compaction/round.ts'
 
-
 const repairObstacles = {
   'no-copy': 'no other replica has returned the batch; if none is down, see ' +
     'docs/operations/damaged-data.md#if-no-copy-is-intact',

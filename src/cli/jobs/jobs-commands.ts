@@ -137,7 +137,12 @@ export async function searchJobs (
     reject('--state', flags.state, 'ready, delayed, reserved, buried, blocked or failed')
   }
   const count = config.count < 0 ? defaultCount : Math.min(config.count, countMax)
-  const { jobs, cursor } = await searchSteps(new JobClient(cluster), tube, { text, states: state && [state], withFinished: false }, { count })
+  const { jobs, cursor } = await searchSteps(
+    new JobClient(cluster),
+    tube,
+    { text, states: state && [state], withFinished: false },
+    { count }
+  )
   const isComplete = cursor === undefined && jobs.length <= count
   if (flags.json === true) printJson(jobs.slice(0, count).map(seenAsJson))
   else if (jobs.length === 0 && isComplete) {

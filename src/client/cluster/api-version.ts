@@ -25,5 +25,7 @@ export const needsUpgrade = (feature: string): BrokerError =>
 
 /** Throws if the broker would ignore the tagged fields of a new feature. */
 export function requireNewBroker ({ supportedFeatures }: ResponseToRead<typeof apiVersions>, feature: string): void {
-  if (!supportedFeatures.some(one => one.name === levelFeature && one.maxVersion >= newLevel)) throw needsUpgrade(feature)
+  if (!supportedFeatures.some(one => one.name === levelFeature && one.maxVersion >= newLevel)) {
+    throw needsUpgrade(feature)
+  }
 }

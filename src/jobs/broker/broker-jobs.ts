@@ -81,7 +81,9 @@ export const storedChild = (child: JobStatus): StoredChild => ({
 })
 
 /** Converts the brokers' job counts to those of `JobStorage`, in which `blocked` also includes the failed jobs. */
-export const countsOf = ({ delayed, ready, reserved, buried, blocked, failed }: Omit<RecordCounts, 'cancelled'>): JobCounts => ({
+export const countsOf = (
+  { delayed, ready, reserved, buried, blocked, failed }: Omit<RecordCounts, 'cancelled'>
+): JobCounts => ({
   delayed,
   ready,
   reserved,

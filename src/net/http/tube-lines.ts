@@ -81,11 +81,16 @@ const tubeMetrics: readonly TubeMetric[] = [
   }
 ]
 
-const durationHelps = [['wait', 'How long jobs were ready before an attempt'], ['run', 'How long attempts took']] as const
+const durationHelps = [
+  ['wait', 'How long jobs were ready before an attempt'],
+  ['run', 'How long attempts took']
+] as const
 
 /** The lines about attempts, which a tube has from its first one under this leader. */
 function attemptLines (tubes: readonly TubeCounts[]): string {
-  const measured = tubes.flatMap(({ name, figures }) => figures ? [{ label: `tube="${escapedLabel(name)}"`, figures }] : [])
+  const measured = tubes.flatMap(({ name, figures }) =>
+    figures ? [{ label: `tube="${escapedLabel(name)}"`, figures }] : []
+  )
   let text = metricHead('ringmq_tube_attempts_total', 'Attempts that have ended, by tube and outcome', 'counter')
   for (const { label, figures } of measured) {
     for (const [outcome, count] of Object.entries(attemptsIn(figures))) {

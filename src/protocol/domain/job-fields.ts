@@ -107,8 +107,8 @@ export function fieldsFrom<Unset = undefined> (
 }
 
 /** Leaves out the fields that a job does not have. */
-export const presentFields = <Fields extends object>(fields: Fields): Partial<Fields> =>
-  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Partial<Fields>
+export const presentFields = (fields: JobFields): JobFields =>
+  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined))
 
 /** Builds an object with a property for each option, under the name that users know. */
 export const byOption = <T>(valueOf: (field: JobField) => T): Record<OptionName, T> =>

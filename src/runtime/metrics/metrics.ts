@@ -429,7 +429,10 @@ const byName = {
   jobsReserved: gauge('jobs_reserved', 'Jobs reserved by workers'),
   jobsBuried: gauge('jobs_buried', 'Buried jobs waiting to be kicked'),
   jobsBlocked: gauge('jobs_blocked', 'Jobs of flows that wait for their children'),
-  jobsFailed: gauge('jobs_failed', 'Jobs that are buried, wait for a buried descendant, or are kept after failing in a flow'),
+  jobsFailed: gauge(
+    'jobs_failed',
+    'Jobs that are buried, wait for a buried descendant, or are kept after failing in a flow'
+  ),
   jobsDone: gauge('jobs_done', 'Jobs that have ended and are kept for their results'),
   jobsAwaited: gauge('jobs_awaited', 'Jobs whose results clients are waiting for'),
   jobResultBytes: gauge('job_result_bytes', 'Size of the kept results of jobs'),

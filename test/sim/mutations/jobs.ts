@@ -9,8 +9,8 @@ export const endReservationsEarly: Mutation = {
   scenario: 'jobs',
   inject: () =>
     override(Reservations.prototype, 'set', truth =>
-      function (this: Reservations, slot, id, token, deadlineMs) {
-        truth.call(this, slot, id, token, deadlineMs - 1000)
+      function (this: Reservations, slot, id, token, deadlineMs, startMs) {
+        truth.call(this, slot, id, token, deadlineMs - 1000, startMs)
       })
 }
 

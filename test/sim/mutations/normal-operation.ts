@@ -89,8 +89,8 @@ export const normalOperation: readonly Mutation[] = [
         }),
         override(Reservations.prototype, 'restart', () => () => {}),
         override(Reservations.prototype, 'set', truth =>
-          function (this: Reservations, slot, id, token, deadlineMs) {
-            truth.call(this, slot, id, token, deadlineMs - (nowMs - requestedMs))
+          function (this: Reservations, slot, id, token, deadlineMs, startMs) {
+            truth.call(this, slot, id, token, deadlineMs - (nowMs - requestedMs), startMs)
           })
       )
     }

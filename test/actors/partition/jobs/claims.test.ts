@@ -82,7 +82,7 @@ t.test('a claim gets at most 1 MiB of stored bodies, but at least one job', asyn
   t.same(idsOf(listed.jobs), [1, 2], 'and so does a list')
   const search = { text: '', inAnyState: true, cursor: '' }
   const searched = await jobs.call({ kind: 'find-job', id: 0, tube: 'default', state: 'ready', limit: 1, search })
-  t.same(idsOf(searched.jobs), [7, 6, 5, 4], 'a search stops after them')
+  t.same(idsOf(searched.jobs), [1, 2], 'and a search')
   const claimed: number[][] = []
   for (const limit of [9, 9, 9, 2]) claimed.push(idsOf(await jobs.claim({ limit })))
   t.same(claimed, [[1, 2], [3], [4], [5, 6]])
@@ -123,8 +123,8 @@ t.test('a worker learns the options that concern it, and no others', async t => 
   await jobs.call({ kind: 'put-jobs', jobs: options.map(more => jobOf('x', more)) })
   const claimed = (await jobs.claim({ limit: 9, token: 7 })).sort((a, b) => a.id - b.id)
   const plain = { tube: 'default', priority: 0, ttrMs: 60_000, attempts: 1, crashes: 0, text: 'x', token: 7 }
-  const more = [{}, { key: 'k' }, { keepsResult: true }, { trace: 'T' }, { keepsResult: true }]
-  t.strictSame(claimed, more.map((fields, index) => ({ id: index + 1, ...plain, ...fields })))
+  const more = [{}, { key: 'k' }, { keepsResult: true }, { trace: 'T' }, { keepsResult: true, parent: 6 }]
+  t.strictSame(claimed.map(({ putMs, startMs, ...job }) => job), more.map((fields, index) => ({ id: index + 1, ...plain, ...fields })))
 })
 
 t.test('jobs return in the millisecond in which they are due, and a pause ends in its own', async t => {

@@ -79,7 +79,10 @@ const messages: readonly Hot[] = [
         onChildFailure: 'run' as const,
         keepFailedMs: 2 ** 34,
         debounceId: undefined,
-        trace: undefined
+        trace: undefined,
+        retries: 0,
+        backOffMs: 0,
+        mustMatch: undefined
       },
       {
         key: undefined,
@@ -88,7 +91,10 @@ const messages: readonly Hot[] = [
         onChildFailure: undefined,
         keepFailedMs: undefined,
         debounceId: 'Tür',
-        trace: '00-ab'
+        trace: '00-ab',
+        retries: undefined,
+        backOffMs: undefined,
+        mustMatch: true
       }
     ].map(options => ({ ...job, ...options, delayMs: 0, ownId: '', body: new Uint8Array(2) }))
   },
@@ -113,11 +119,21 @@ const messages: readonly Hot[] = [
       id: Number.MAX_SAFE_INTEGER,
       attempts: 3,
       crashes: 2,
-      postponements: size === 0 ? undefined : 4,
-      keepsResult: size === 1,
-      trace: size === 0 ? '00-ab' : undefined,
-      runKey: size === 1 ? 'Bücher@1700000000000' : undefined,
-      key: size === 0 ? undefined : 'Zoë',
+      putMs: 2 ** 41,
+      startMs: undefined,
+      ...size > 0 && {
+        postponements: 4,
+        keepsResult: size === 1,
+        trace: size === 1 ? undefined : '00-ab',
+        runKey: size === 1 ? 'Bücher@1700000000000' : undefined,
+        key: 'Zoë',
+        ownId: 'Größe',
+        debounceId: undefined,
+        parent: 2 ** 40,
+        lastError: 'größer',
+        retries: 0,
+        backOffMs: undefined
+      },
       body: new Uint8Array(size).fill(9)
     }))
   },

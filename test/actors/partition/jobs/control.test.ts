@@ -260,7 +260,8 @@ t.test('the delete of beanstalkd completes a job only if its last reservation wa
   await jobs.finish(ids[3], 200, 'ready')
   await jobs.failOver()
   for (const id of ids) await jobs.finish(id, 0, 'deleted', { mayBeLate: id !== ids[4] })
-  t.same(await statuses(jobs, ...ids), ['completed', 'completed', ...Array(4).fill('cancelled')])
+  const outcomes = (await statuses(jobs, ...ids)).map(words => words.split(' ')[0])
+  t.same(outcomes, ['completed', 'completed', ...Array(4).fill('cancelled')])
 })
 
 t.test('a debounced put replaces the waiting job, and waits for the running one', async t => {
@@ -278,7 +279,7 @@ t.test('a debounced put replaces the waiting job, and waits for the running one'
   await bury(jobs, 'a', 'no')
   await jobs.finish(5, 0, 'ready')
   await put(jobs, '6', debounced)
-  t.same((await takeAll(jobs)).sort(), ['5', '6'], 'a job that was buried has lost its id')
+  t.same(await takeAll(jobs), ['6'], 'a job that was buried and kicked is replaced too')
 })
 
 t.test('a late or retried debounced put replaces no newer one, of its own program or of another', async t => {
@@ -336,7 +337,7 @@ t.test('a pause without end needs no tube, and survives a restart', async t => {
   t.same(await takeAll(jobs), ['x'])
 })
 
-t.test('a search takes several steps, and starts again under a new leader', async t => {
+t.test('a search takes several steps, and continues under a new leader', async t => {
   const jobs = await open(t)
   await jobs.call({
     kind: 'put-jobs',
@@ -357,9 +358,9 @@ t.test('a search takes several steps, and starts again under a new leader', asyn
     return [page.jobs.map(({ id }: { id: number }) => id), page.cursor]
   }
   const [first, cursor] = await step('')
-  t.same([first, await step(cursor), await step('', false)], [[601], [[1], undefined], [[], undefined]])
+  t.same([first, await step(cursor), await step('', false)], [[1, 601], [[], undefined], [[], undefined]])
   await jobs.restart()
-  t.same((await step(cursor))[0], [601])
+  t.same((await step('1'))[0], [601])
 })
 
 t.test('a postponement keeps its error, and each error replaces the stack trace', async t => {

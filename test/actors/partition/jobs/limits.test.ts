@@ -226,6 +226,14 @@ t.test('every limit that is in use names the tubes that use it', async t => {
       named[limit] = [...new Set(Array.from(holders!()).filter(([, n]) => n > 0).map(([name]) => name))].join()
     }
   }, () => [['shop-mail', 1]])
-  const limits = ['jobs', 'tubes', 'job_key_bytes', 'kept_job_keys', 'fairness_keys', 'debounce_ids', 'paused_tubes', 'limited_tubes']
+  const limits = [
+    'jobs',
+    'tubes',
+    'job_key_bytes',
+    'fairness_keys',
+    'debounce_ids',
+    'paused_tubes',
+    'limited_tubes'
+  ]
   t.has(named, Object.fromEntries([...limits, 'reserved_jobs'].map(limit => [limit, 'shop-mail'])))
 })

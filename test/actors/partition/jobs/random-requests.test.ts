@@ -131,7 +131,8 @@ class Clients {
     for (const { id, state, value, body } of reply.kind === 'job-found' ? reply.jobs : []) {
       if (state !== 'done' || value !== undefined) this.#expectBody(id, value ?? body)
     }
-    const isCompletion = request.to === 'deleted' && (request.retry ?? request.from) === undefined && reply.isDone && !reply.isRepeated
+    const isCompletion = request.to === 'deleted' && (request.retry ?? request.from) === undefined && reply.isDone &&
+      !reply.isRepeated
     if (isCompletion && this.completed.has(request.id)) this.problems.push(`job ${request.id} has ended twice`)
     if (isCompletion) this.completed.add(request.id)
   }

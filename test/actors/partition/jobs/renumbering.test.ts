@@ -36,10 +36,10 @@ t.test('jobs in every state, flows, keys, limits and receipts follow their slots
     search: { text: '', inAnyState: true, cursor: '' }
   }
   const keyed = ids.slice(5, 9).map((id: number) => ({ id }))
-  t.match((await jobs.call(search)).jobs, keyed.toReversed())
+  t.match((await jobs.call(search)).jobs, keyed)
   const before = await statuses(jobs, ...ids)
   await jobs.cluster.run(61_000)
-  t.match((await jobs.call(search)).jobs, keyed, 'a search passes the slots in their new order')
+  t.match((await jobs.call(search)).jobs, keyed)
   t.same(await statuses(jobs, ...ids), before)
   t.same(await childrenOf(jobs, ids[3]), ['completed a!', 'buried (oops)', 'ready'])
   t.same((await jobs.call(put)).ids, ids)

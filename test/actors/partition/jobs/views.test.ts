@@ -20,7 +20,9 @@ t.test('a job shows its whole history', async t => {
   const counts = { attempts: 0, crashes: 0, reserves: 0, timeouts: 0, releases: 0, buries: 0, kicks: 0 }
   const seen: any = { id, tube: 'default', priority: 5, ttrMs: 200, createdMs, delayMs: 100, ...counts, body: 'x' }
   const expect = async (state: string, remainingMs: number, changes: object, request = {}): Promise<void> => {
-    const [{ body, progress, ...job }] = await find(jobs, { id, ...request })
+    const [{ body, progress, putMs, startMs, dueMs, endMs, ...job }] = await find(jobs, { id, ...request })
+    const times = [putMs, startMs > 0, dueMs > 0, endMs > 0]
+    t.same(times, [createdMs, state === 'reserved', state === 'delayed', state === 'buried'])
     const found = {
       ...job,
       body: String(Buffer.from(body)),
@@ -160,8 +162,8 @@ t.test('a search finds unfinished jobs by state, and counts those that wait for 
   for (const state of ['ready', 'reserved', 'buried', 'delayed', 'blocked', 'failed', 'done']) {
     found[state] = idsOf(await find(jobs, { state, search: { text: 'X', inAnyState: state === 'done', cursor: '' } }))
   }
-  const any = [6, 5, 4, 3, 2, 1]
-  t.same(found, { ready: [6], reserved: [1], buried: [3], delayed: [5, 4, 2], blocked: [2], failed: [4], done: any })
+  const any = [1, 2, 3, 4, 5, 6]
+  t.same(found, { ready: [6], reserved: [1], buried: [3], delayed: [2, 4, 5], blocked: [2], failed: [4], done: any })
 })
 
 t.test('a page of statuses ends at 1 MiB of results, errors and progress', async t => {

@@ -86,7 +86,9 @@ export interface Ending extends Pick<FinishJob, 'token' | 'result' | 'resultDrop
   readonly lastError?: string | undefined
 }
 
-type Dependencies = JobDependencies<'busy' | 'jobLimits' | 'tables' | 'time' | 'entries' | 'isDiskLow' | 'expiryMs' | 'hasNewLevel'>
+type Dependencies = JobDependencies<
+  'busy' | 'jobLimits' | 'tables' | 'time' | 'entries' | 'isDiskLow' | 'expiryMs' | 'hasNewLevel'
+>
 export interface ResultsOptions extends Dependencies {
   /** Called once the removal of a finished job from the store is committed. */
   readonly removed: (id: number, tube: string, outcome: JobOutcome, hadResult: boolean) => void
@@ -197,7 +199,9 @@ export class Results {
         : recordColumns.has(name) || (name === 'lastError' && outcome !== 'completed')
     const cleared: Record<string, string | number> = {}
     for (const [name, value] of Object.entries(optional.of(slot)!)) {
-      if (!lastingColumns.has(name) && !(hasRecord && isOfRecord(name))) cleared[name] = typeof value === 'string' ? '' : 0
+      if (!lastingColumns.has(name) && !(hasRecord && isOfRecord(name))) {
+        cleared[name] = typeof value === 'string' ? '' : 0
+      }
     }
     return cleared
   }
@@ -339,7 +343,11 @@ export class Results {
     const { resultsMax, resultsBytesMax, valuesBytesMax } = this.#options.jobLimits
     const { evictable, results, values } = this.#orders
     if (evictable.count > resultsMax) return evictable
-    return results.count > 0 && this.bytes > resultsBytesMax ? results : values.bytes > valuesBytesMax ? values : undefined
+    return results.count > 0 && this.bytes > resultsBytesMax
+      ? results
+      : values.bytes > valuesBytesMax
+      ? values
+      : undefined
   }
 
   /** The key of a schedule's run is the leader's own, and no later tick has it. */
@@ -355,7 +363,9 @@ export class Results {
     const isSetBack = offsetMs < this.#clockOffsetMs - skewMsMax
     if (isSetBack || offsetMs > this.#clockOffsetMs) this.#clockOffsetMs = offsetMs
     if (!isSetBack) return
-    for (let slot = 0; slot < tables.slots.end; slot++) if (this.#orders.expiring.has(slot)) this.#checkDate(slot, dateMs)
+    for (let slot = 0; slot < tables.slots.end; slot++) {
+      if (this.#orders.expiring.has(slot)) this.#checkDate(slot, dateMs)
+    }
   }
 
   /** Returns whether an expiring job is misdated, and notes it if so. */

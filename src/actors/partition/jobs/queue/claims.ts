@@ -484,7 +484,9 @@ export class Claims {
 
   #bodyRead (claim: Claim, slot: number, body: Uint8Array | undefined, out: Outbox): void {
     const { replica, tables, busy } = this.#options
-    if (body !== undefined && replica.canAppend) return this.#reserve(claim, slot, jobBytes(body)!, createdMsOf(body), out)
+    if (body !== undefined && replica.canAppend) {
+      return this.#reserve(claim, slot, jobBytes(body)!, createdMsOf(body), out)
+    }
     const { slots } = tables
     claim.open--
     tables.tubes.limiterOf(slot)?.refund(claim.pickedAt)

@@ -26,7 +26,9 @@ const { tubeBytesMax, priorityMax, bodyBytesMax } = jobBounds
 /** The longest delay of a job equals the longest time to run (TTR), as in beanstalkd. */
 const delayMsMax = ttrMsMax
 
-export interface JobRunsOptions extends JobDependencies<'replica' | 'access' | 'tables' | 'time' | 'bodies' | 'hasNewLevel'> {
+export interface JobRunsOptions
+  extends JobDependencies<'replica' | 'access' | 'tables' | 'time' | 'bodies' | 'hasNewLevel'>
+{
   readonly state: { highestJob: number }
   readonly admission: JobAdmission
   readonly newJobs: NewJobs

@@ -90,7 +90,9 @@ export class JobSelection {
     const { busy, tables, reservations } = this.#options
     const [tube, { states, key }] = [this.#tube, this.#filter]
     if (key !== '' && this.#key === undefined) return new Set()
-    const heaps = heapNames.filter(name => states.includes(name === 'givenUp' ? 'failed' : name)).map(name => tube[name])
+    const heaps = heapNames.filter(name => states.includes(name === 'givenUp' ? 'failed' : name)).map(name =>
+      tube[name]
+    )
     const inHeaps = heaps.reduce((sum, { count }) => sum + count, 0)
     const withKey = this.#key?.uses ?? Infinity
     if (Math.min(inHeaps, withKey) > selectionLimits.fewJobs) return undefined

@@ -158,7 +158,11 @@ export class NewJobs {
   }
 
   /** Looks for a duplicate with `mustMatch` whose value differs. `unread` has the stored jobs that must be read first. */
-  #compare (jobs: readonly NewJob[], { ids, known }: JobNumbers, read: ReadValues): { other?: NewJob, unread: number[] } {
+  #compare (
+    jobs: readonly NewJob[],
+    { ids, known }: JobNumbers,
+    read: ReadValues
+  ): { other?: NewJob, unread: number[] } {
     const { tables: { slots }, bodies } = this.#options
     const unread = new Set<number>()
     for (const index of known) {
@@ -230,7 +234,12 @@ export class NewJobs {
       ...this.#options.time.after(keepMs, { keepMs, outcome: StoredOutcome.cancelled, ...record }),
       state: SlotState.done
     }
-    entries.put(id, { ...done, priority, attempts: 0, token: 0, idempotencyKey: '', ttrMs, tube }, record ? body : noBody, dateMs)
+    entries.put(
+      id,
+      { ...done, priority, attempts: 0, token: 0, idempotencyKey: '', ttrMs, tube },
+      record ? body : noBody,
+      dateMs
+    )
   }
 
   #storesTrace (bytesLeft: number): boolean {
