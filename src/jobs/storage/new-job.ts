@@ -1,5 +1,6 @@
 /** What a queue puts, and how a storage refuses an idempotency key. */
-import { RingMQError, shown } from '../../client/errors/error.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+import { otherValueText } from '../../protocol/domain/refusal-texts.ts'
 
 /** The description of a new job that the queue passes to its storage. */
 export interface NewJob {
@@ -41,8 +42,4 @@ export interface NewJob {
 
 /** Returns the error for a job with `mustMatch`. */
 export const keyHasOtherValue = ({ topic, uniqueId }: Pick<NewJob, 'topic' | 'uniqueId'>): RingMQError =>
-  new RingMQError(
-    'IDEMPOTENCY_KEY_USED',
-    `a job of ${shown(topic)} has the idempotency key ${shown(uniqueId)} and another value, so nothing was stored; ` +
-      'use another key, add to keep the first value, or debounceId to keep the last'
-  )
+  new RingMQError('IDEMPOTENCY_KEY_USED', otherValueText(topic, uniqueId!))

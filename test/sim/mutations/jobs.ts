@@ -8,10 +8,14 @@ export const endReservationsEarly: Mutation = {
   bug: 'the time that a worker has for a job ends a second too early',
   scenario: 'jobs',
   inject: () =>
-    override(Reservations.prototype, 'set', truth =>
-      function (this: Reservations, slot, id, token, deadlineMs, startMs) {
-        truth.call(this, slot, id, token, deadlineMs - 1000, startMs)
-      })
+    override(
+      Reservations.prototype,
+      'set',
+      truth =>
+        function (this: Reservations, slot, id, token, deadlineMs, startMs) {
+          truth.call(this, slot, id, token, deadlineMs - 1000, startMs)
+        }
+    )
 }
 
 export const forgetNumbers: Mutation = {

@@ -88,10 +88,14 @@ export const normalOperation: readonly Mutation[] = [
           requestedMs = nowMs
         }),
         override(Reservations.prototype, 'restart', () => () => {}),
-        override(Reservations.prototype, 'set', truth =>
-          function (this: Reservations, slot, id, token, deadlineMs, startMs) {
-            truth.call(this, slot, id, token, deadlineMs - (nowMs - requestedMs), startMs)
-          })
+        override(
+          Reservations.prototype,
+          'set',
+          truth =>
+            function (this: Reservations, slot, id, token, deadlineMs, startMs) {
+              truth.call(this, slot, id, token, deadlineMs - (nowMs - requestedMs), startMs)
+            }
+        )
       )
     }
   },

@@ -124,7 +124,10 @@ t.test('a worker learns the options that concern it, and no others', async t => 
   const claimed = (await jobs.claim({ limit: 9, token: 7 })).sort((a, b) => a.id - b.id)
   const plain = { tube: 'default', priority: 0, ttrMs: 60_000, attempts: 1, crashes: 0, text: 'x', token: 7 }
   const more = [{}, { key: 'k' }, { keepsResult: true }, { trace: 'T' }, { keepsResult: true, parent: 6 }]
-  t.strictSame(claimed.map(({ putMs, startMs, ...job }) => job), more.map((fields, index) => ({ id: index + 1, ...plain, ...fields })))
+  t.strictSame(
+    claimed.map(({ putMs, startMs, ...job }) => job),
+    more.map((fields, index) => ({ id: index + 1, ...plain, ...fields }))
+  )
 })
 
 t.test('jobs return in the millisecond in which they are due, and a pause ends in its own', async t => {
