@@ -1,4 +1,5 @@
 /** The header by which a topic drops duplicates. An `idempotencyKey` sets it, and is refused where it would not act. */
+import { isDeepStrictEqual } from 'node:util'
 import { systemClock } from '../../base/clock.ts'
 import { type Bytes, isBytes, type RawMessage } from '../arguments.ts'
 import { RingMQError } from '../errors/error.ts'
@@ -10,7 +11,11 @@ interface Content {
   readonly topic: string
   readonly key: Buffer | null
   readonly value: Buffer | null
+  /** The headers of the first copy that was sent to each topic. */
+  copies?: Map<string, Headers>
 }
+
+type Headers = NonNullable<RawMessage['headers']>
 
 /**
  * The key under which the buffer of an id, which copies of a message share, holds the content that it was consumed
@@ -48,10 +53,22 @@ export function withoutInheritedId<Message> (given: Message): Message {
   const message = given as RawMessage
   const content = message?.headers === undefined ? undefined : inheritedFrom(message)
   if (content === undefined) return given
-  if (isSame(message.value, content.value) && (message.key == null || isSame(message.key, content.key))) return given
+  const isCopy = isSame(message.value, content.value) && (message.key == null || isSame(message.key, content.key))
+  if (isCopy && isLikeFirstCopy(message, content)) return given
   const { [idHeader]: _id, ...headers } = message.headers!
   return { ...given, headers }
 }
+
+/** A relay may add headers and keep the id. But two copies with different headers are meant as two messages. */
+function isLikeFirstCopy ({ topic, headers }: RawMessage, content: Content): boolean {
+  const first = (content.copies ??= new Map()).get(topic)
+  if (first !== undefined) return isDeepStrictEqual(asBytes(first), asBytes(headers!))
+  content.copies.set(topic, { ...headers })
+  return true
+}
+
+const asBytes = (headers: Headers): Map<string, unknown> =>
+  new Map(Object.entries(headers).map(([name, value]) => [name, isBytes(value) ? Buffer.from(value) : value]))
 
 const isSame = (given: Bytes | null, read: Buffer | null): boolean =>
   given === read || (isBytes(given) && read?.equals(typeof given === 'string' ? Buffer.from(given) : given) === true)

@@ -108,6 +108,16 @@ t.test('a consumed message keeps its id only if it is sent on unchanged', async 
   t.strictSame(await valuesIn(topic), ['paid', 'a', 'b', 'paid', 'c', 'd'])
 })
 
+t.test('copies of a consumed message that differ only in a header are all stored, but a repeat is not', async t => {
+  const [source, topic] = [await create('events', 'id'), await create('notices', 'id')]
+  await producer.send(payment(source))
+  const consumed = (await read(source))[0]!
+  for (const channel of ['mail', 'mail', 'sms']) {
+    await producer.send({ ...consumed, topic, headers: { ...consumed.headers, channel } })
+  }
+  t.strictSame((await read(topic)).map(({ headers }) => String(headers['channel'])), ['mail', 'sms'])
+})
+
 t.test('an id outranks the content', async t => {
   const topic = await create('equal', 'content')
   const sends = [['paid', 'a'], ['paid', 'b'], ['again', 'a'], ['no id'], ['no id']] as const
