@@ -1,6 +1,6 @@
 /** The options that say when a schedule of messages or jobs runs, and their validation. */
 import { normalCron } from '../base/timing/cron.ts'
-import { defaultWindowMs, missedPolicies, overlapPolicies, type Timing } from '../protocol/domain/schedules/timing.ts'
+import { defaultOverlap, defaultWindowMs, missedPolicies, overlapPolicies, type Timing } from '../protocol/domain/schedules/timing.ts'
 import { allowedDuration, type Duration, durationMs, requireKnownOptions, requireObject } from './arguments.ts'
 import { invalidArgument } from './errors/error.ts'
 
@@ -26,9 +26,9 @@ export interface ScheduleTiming {
 /** When a schedule of jobs runs. */
 export interface JobScheduleTiming extends ScheduleTiming {
   /**
-   * With `'skip'`, the default, a run is dropped while a job of the last run is ready, delayed or reserved. With
-   * `'wait'`, it starts when that run has ended, unless it has left the `window` by then. With `'allow'`, every run
-   * puts its job at once.
+   * What happens to a run while a job of the last run is ready, delayed or reserved. With `'wait'`, the default, it
+   * starts when that run has ended, and `missed` applies if it has left the `window` by then. With `'skip'`, it is
+   * dropped. With `'allow'`, it puts its job at once. A pause drops runs, unless you set `'wait'` yourself.
    */
   readonly overlap?: 'allow' | 'skip' | 'wait' | undefined
 }
@@ -45,7 +45,7 @@ export function timingOf (options: JobScheduleTiming, kind: 'messages' | 'jobs')
   requireObject('timing', options, "{ cron: '0 9 * * *', timeZone: 'Europe/Berlin' } or { every: '5m' }")
   requireKnownOptions(options, kind === 'jobs' ? [...names, 'overlap'] : names, advice)
   const { cron = '', timeZone = cron === '' ? '' : 'UTC', missed = 'once' } = options
-  const { overlap = kind === 'jobs' ? 'skip' : 'allow' } = options
+  const { overlap = kind === 'jobs' ? defaultOverlap.overlap : 'allow' } = options
   if (typeof cron !== 'string') throw invalidArgument('cron', cron, "a text such as '0 9 * * *'")
   if (typeof timeZone !== 'string') throw invalidArgument('timeZone', timeZone, "a name such as 'Europe/Berlin'")
   if (!missedPolicies.includes(missed)) throw invalidArgument('missed', missed, "'once' or 'skip'")
@@ -57,7 +57,8 @@ export function timingOf (options: JobScheduleTiming, kind: 'messages' | 'jobs')
     offsetMs: checkedMs('offset', options.offset ?? 0),
     windowMs: checkedMs('window', options.window ?? defaultWindowMs),
     missed,
-    overlap
+    overlap,
+    ...kind === 'jobs' && options.overlap === undefined && defaultOverlap
   }
 }
 

@@ -14,9 +14,11 @@ export const scheduleTiming = struct({
   windowMs: int64(),
   /** What to do with missed runs that are older than `windowMs`: `once` merges them into one, `skip` drops them. */
   missed: string(),
-  /** What to do if the previous run is unfinished: `allow` the next run or, only for jobs, `skip` it. */
-  overlap: string()
-}).or({ cron: '', timeZone: '', everyMs: 0, offsetMs: 0, windowMs: 0, missed: '', overlap: '' })
+  /** What to do if the previous run is unfinished: `allow` the next run or, only for jobs, `skip` it or `wait`. */
+  overlap: string(),
+  /** With `wait`, a pause drops runs all the same. It is ignored below feature level 19. */
+  isDefaultOverlap: bool().tagged(0)
+}).or({ cron: '', timeZone: '', everyMs: 0, offsetMs: 0, windowMs: 0, missed: '', overlap: '', isDefaultOverlap: false })
 
 export const scheduleActions = ['show', 'find', 'pause', 'resume', 'trigger'] as const
 

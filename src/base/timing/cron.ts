@@ -87,6 +87,11 @@ export function cronProblem (cron: string): string | undefined {
 /** Whether the expression matches every hour, so that a change of the UTC offset by whole hours moves no run. */
 export const isHourly = (cron: string): boolean => cron.split(' ').at(-4) === '*'
 
+/** Matches a day of the month or a weekday that allows every day through a step of one, such as `1/1`. */
+const dayStepOfOne = /(?<= )[*?01]\/1(?=(?: \S+ \S+)?$)/g
+
+export const hasDayStepOfOne = (cron: string): boolean => cron.search(dayStepOfOne) >= 0
+
 const isFixedTime = (cron: string): boolean => !/[*/?]/.test(cron.split(' ').slice(0, -3).join(''))
 
 /** Returns the first run time after `afterMs`, or Infinity. It assumes at most one change of the UTC offset a day. */
@@ -144,7 +149,7 @@ function timeFieldsOf (cron: string): TimeFields {
   const calendar = parse(cron)
   if (!timeFields.has(calendar)) {
     const { CronPattern } = loadCroner()
-    const { hour, minute, second } = new CronPattern(cron, undefined, { sloppyRanges: true })
+    const { hour, minute, second } = new CronPattern(calendar.getPattern()!, undefined, { sloppyRanges: true })
     const matching = (flags: number[]): number[] => [...flags.keys()].filter(value => flags[value] !== 0)
     timeFields.set(calendar, [matching(hour), matching(minute), matching(second)])
   }
@@ -175,7 +180,8 @@ function parse (cron: string): Croner.Cron {
   if (calendar === undefined) {
     const { Cron } = loadCroner()
     // `sloppyRanges` allows `0/15`, which most other schedulers accept.
-    calendar = new Cron(cron, { utcOffset: 0, sloppyRanges: true })
+    // Unless one of the two day fields is `*`, a day need match only one of them, so that `1/1` would match them all.
+    calendar = new Cron(cron.replace(dayStepOfOne, '*'), { utcOffset: 0, sloppyRanges: true })
     if (parsed.size === parsedMax) parsed.clear()
     parsed.set(cron, calendar)
   }

@@ -36,7 +36,7 @@ export function addScheduleCommands (program: Command): void {
     .option('--key <text>', 'key of the message, or fairness key of the job')
     .option('--partition <index>', 'for a topic: partition of the schedule and its messages (default: that of the key)')
     .option('--header <name=value>', 'for a topic: a header; repeat it for more', collect)
-    .option('--overlap <policy>', 'for a tube: while the last run is unfinished, skip, wait or allow (default: skip)')
+    .option('--overlap <policy>', 'for a tube: while the last run is unfinished, wait, skip or allow (default: wait)')
     .option('--priority <n>', 'for a tube: the job with the smallest number goes first (default: 1024)')
     .option('--ttr <duration>', 'for a tube: how long a worker may hold the job (default: 60s)')
   addOptionFlags(set, ({ schedule }) => schedule && `for a tube: ${schedule}`)

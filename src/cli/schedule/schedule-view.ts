@@ -3,6 +3,7 @@ import { printable } from '../../base/text/printable.ts'
 import { words } from '../../base/text/nearest.ts'
 import { exactDuration } from '../../base/text/units.ts'
 import { typedOptions } from '../../protocol/domain/job-fields.ts'
+import { catchesUpAfterPause } from '../../protocol/domain/schedules/timing.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
 import type { JobSchedule, ScheduledJob } from '../../client/schedules/job-schedules.ts'
 import type { Schedule, ScheduleWithMessage } from '../../client/schedules/schedule.ts'
@@ -31,7 +32,8 @@ export function scheduleAsLines (schedule: AnySchedule, nowMs: number): string[]
     ...suspension === undefined ? [] : [`  suspended, because ${suspension}`],
     ...lastRun === null ? [] : [`  last run: ${lastRunText(schedule)}; dropped ticks: ${droppedTicks}`],
     `  after an outage, ticks run that are less than ${exactDuration(windowMs)} late; ${older}`,
-    ...overlapLines[overlap]
+    ...overlapLines[overlap],
+    ...catchesUpAfterPause(schedule.timing) ? ['  a pause holds ticks back, as an outage does'] : []
   ]
 }
 

@@ -54,8 +54,9 @@ export async function allPages (
  */
 export function stateOf<Run> (entry: ScheduleEntry, run: Run) {
   const { timing, nextTicks, lastTick, lastRun, droppedTicks, bytes, isPaused, owner, suspension } = entry
+  const { isDefaultOverlap, ...rule } = timing
   return {
-    timing: timing as Timing,
+    timing: { ...rule, ...isDefaultOverlap && { isDefaultOverlap } } as Timing,
     nextRuns: nextTicks.map(tickOf),
     lastRun: lastRun < 0 ? null : { ...tickOf(lastTick), ...run },
     droppedTicks,

@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { recogniseCopies } from '../../base/host/copies.ts'
 import { programClock } from '../../base/host/program-time.ts'
-import { expandHome, homeWarning } from '../../config/home-path.ts'
+import { expandHome } from '../../config/home-path.ts'
 import type { Duration, Size } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import { checkedBytes, checkedTimeout, checkOptions } from '../queue/arguments.ts'
@@ -78,8 +78,6 @@ export class SQLiteStorage implements JobStorage {
     const { path, flush = 'always', bytesMax = defaultBytesMax, clock = programClock } = options ?? {}
     if (typeof path !== 'string' || path === '') throw invalidArgument('path', path, 'the name of a file')
     if (flush !== 'always' && flush !== 'os') throw invalidArgument('flush', flush, "'always' or 'os'")
-    const warning = homeWarning(path)
-    if (warning !== undefined) process.emitWarning(warning, 'RingMQWarning')
     this.#bytesMax = checkedBytes(bytesMax)
     this.#file = new SQLiteFile(expandHome(path), flush, checkedTimeout(options.timeout))
     this.#jobs = new SQLiteJobs(this.#file, clock, this.#bytesMax)

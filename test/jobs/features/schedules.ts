@@ -27,7 +27,7 @@ const scheduleOf = (name: string, timing: Timing, more: Partial<NewSchedule['job
 /** Ticks each hour, first in half an hour, so that a clock that runs during the test passes no tick by itself. */
 async function hourly (subject: FeatureSubject, more: JobScheduleTiming = {}): Promise<Timing> {
   const offset = Math.round(await subject.wallMs() + hourMs / 2) % hourMs
-  return timingOf({ every: '1h', offset, window: '1h', ...more }, 'jobs')
+  return timingOf({ every: '1h', offset, window: '1h', overlap: 'skip', ...more }, 'jobs')
 }
 
 /** Advances by whole hours, and returns the schedules when all have stepped over them. */
@@ -302,6 +302,26 @@ export function schedules (check: Check): void {
       await end(storage, job, deleted)
     }
     t.match(await storage.listSchedules(), [{ timing, droppedTicks: 0, nextTickMs: nextTickMs + 5 * hourMs }])
+  })
+
+  check('by default, runs behind an unfinished one merge, and a pause drops its runs', async (t, storage, subject) => {
+    const timing = await hourly(subject, { window: undefined, overlap: undefined })
+    await storage.setSchedule(scheduleOf('report', timing))
+    const [{ nextTickMs }] = await passHours(storage, subject, 1) as [JobScheduleInfo]
+    for (let hour = 0; hour < 3; hour++) {
+      await subject.advance(hourMs)
+      await storage.sweep(['a'])
+    }
+    for (const hours of [-1, 2]) {
+      const [job] = await takeSoon(storage, 'a')
+      t.equal(job!.schedule!.tickMs, nextTickMs + hours * hourMs)
+      await end(storage, job, deleted)
+    }
+    await storage.setSchedulePaused('report', undefined, true)
+    await subject.advance(2 * hourMs)
+    await storage.setSchedulePaused('report', undefined, false)
+    t.strictSame(await take(storage, 'a'), [])
+    t.match(await storage.listSchedules(), [{ timing: { overlap: 'wait' }, nextTickMs: nextTickMs + 5 * hourMs }])
   })
 
   check('a pause keeps the runs that wait, and those that fall into it', async (t, storage, subject) => {

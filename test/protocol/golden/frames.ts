@@ -49,7 +49,8 @@ const everySecond = {
   offsetMs: 0,
   windowMs: 60_000,
   missed: 'once',
-  overlap: 'allow'
+  overlap: 'allow',
+  isDefaultOverlap: false
 }
 const everySecondBytes = '01 01 00000000000003e8 0000000000000000 000000000000ea60 05 6f6e6365 06 616c6c6f77 00'
 

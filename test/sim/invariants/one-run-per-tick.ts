@@ -5,7 +5,7 @@
  *
  * The ticks are computed here by arithmetic, because the clients' cron expressions only step through seconds.
  */
-import { type Timing, timingOfRule } from '../../../src/protocol/domain/schedules/timing.ts'
+import { catchesUpAfterPause, type Timing, timingOfRule } from '../../../src/protocol/domain/schedules/timing.ts'
 import { SlotState } from '../../../src/storage/pending/slots.ts'
 import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import type { TimedStep } from '../committed-steps.ts'
@@ -239,7 +239,7 @@ function problemOfSetting (
       ? undefined
       : `is set again, and moves from ${localOf(slot)} to ${localOf(after)}`
   }
-  const keepsTicks = slot !== undefined && (slot.optional.isPaused !== 1 || timingOf(slot).overlap === 'wait')
+  const keepsTicks = slot !== undefined && (slot.optional.isPaused !== 1 || catchesUpAfterPause(timingOf(slot)))
   // A leader with a later clock may have left `sinceMs`, so the tick must be overdue by the entry's date too.
   if (keepsTicks && slot.due <= Math.min(after.optional.sinceMs!, entryMs)) {
     const isKept = after.due >= slot.due && after.due <= dateMs &&

@@ -4,7 +4,7 @@ import { jobsTopic } from '../../../protocol/domain/internal-topics.ts'
 import { fieldsFrom, typedOptions } from '../../../protocol/domain/job-fields.ts'
 import { exactDuration } from '../../../base/text/units.ts'
 import { Timetable } from '../../../protocol/domain/schedules/timetable.ts'
-import { timingProblem } from '../../../protocol/domain/schedules/timing.ts'
+import { catchesUpAfterPause, timingProblem } from '../../../protocol/domain/schedules/timing.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { timingOf } from '../../../client/schedule-timing.ts'
 import type { JobSchedule, ScheduledChild } from '../../../client/schedules/job-schedules.ts'
@@ -161,7 +161,8 @@ async function withVerdicts (survey: Survey, schedules: readonly schemas.Schedul
 }
 
 function show (schedule: Schedule | JobSchedule): schemas.Schedule {
-  const { timing, nextRuns, lastRun, isPaused = false, owner = null, suspension = null, ...rest } = schedule
+  const { timing: stored, nextRuns, lastRun, isPaused = false, owner = null, suspension = null, ...rest } = schedule
+  const { isDefaultOverlap: _, ...timing } = stored
   return {
     ...{ topic: null, partition: null, tube: null },
     ...rest,
@@ -169,6 +170,7 @@ function show (schedule: Schedule | JobSchedule): schemas.Schedule {
     owner,
     suspension,
     ...timing,
+    catchesUpAfterPause: catchesUpAfterPause(stored),
     ...timing.cron === '' ? { cron: null, timeZone: null } : { everyMs: null, offsetMs: null },
     nextRuns: nextRuns.map(showTick),
     lastRun: lastRun && { offset: null, jobId: null, verdict: null, lastError: null, ...showTick(lastRun) }

@@ -24,7 +24,7 @@ const name = boundedBytes(200)
 const missed = doc(v.picklist(['once', 'skip']), 'Whether runs before the window merge into one, or are dropped.')
 const overlap = doc(
   v.picklist(['allow', 'skip', 'wait']),
-  'While the last run is unfinished, `skip` drops a run, and `wait` keeps it within the window.'
+  'While the last run is unfinished, `wait` (the default) holds a run back as an outage does, and `skip` drops it.'
 )
 
 const timing = {
@@ -53,6 +53,7 @@ export const schedule = v.object({
   windowMs: v.number(),
   missed,
   overlap,
+  catchesUpAfterPause: doc(v.boolean(), 'True if it was set with the overlap policy `wait`, rather than with none.'),
   nextRuns: doc(v.array(v.object(tick)), 'The next three. The first is in the past while it has to wait.'),
   lastRun: v.nullable(v.object({
     ...tick,
@@ -182,7 +183,7 @@ export const setTubeSchedule = endpoint({
   params: { ...ofTube, name },
   body: v.strictObject({
     ...timing,
-    overlap: v.optional(overlap, 'skip'),
+    overlap: v.optional(overlap),
     ...v.omit(v.object(flowJob), ['tube', 'delay']).entries,
     onChildFailure: v.optional(onChildFailure, 'fail')
   }),
@@ -215,7 +216,7 @@ export const pauseTubeSchedule = endpoint({
   ...changeInTube,
   path: '/tubes/:tube/schedules/:name/pause',
   summary: 'Pause a schedule of a tube',
-  description: `${pausing} If its overlap policy is \`wait\`, the runs are made up within its window instead.`
+  description: `${pausing} If it was set with the overlap policy \`wait\`, the runs are made up within its window instead.`
 })
 
 export const resumeTubeSchedule = endpoint({

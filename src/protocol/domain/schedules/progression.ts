@@ -15,7 +15,7 @@
  * and the ticks that have left the window by then are missed, even if the unfinished run never ends.
  */
 import { countedTicksMax, isAhead, isDue, type Position, skewMsMax, type Timetable } from './timetable.ts'
-import { defaultWindowMs, hasSameTicks, type Timing } from './timing.ts'
+import { catchesUpAfterPause, defaultWindowMs, hasSameTicks, type Timing } from './timing.ts'
 
 /** The state of a schedule that changes as it runs. In the numeric fields, 0 means none. */
 export interface Progression {
@@ -61,6 +61,8 @@ export interface Situation {
 export function planStep (table: Timetable, before: Progression, situation: Situation): Plan | undefined {
   const [{ position, freshMs }, { nowMs, isRunning }] = [before, situation]
   if (before.isPaused || !isDue(position, nowMs)) return undefined
+  const corrected = table.corrected(position)
+  if (corrected !== position) return { tickMs: undefined, missedTicks: 0, next: { ...before, position: corrected } }
   if (hasClockReturned(table, before, nowMs)) {
     const next = { ...before, position: table.after(before.lastTickMs, position.utcOffsetMs), ...noBacklog }
     return { tickMs: undefined, missedTicks: 0, next }
@@ -164,8 +166,7 @@ export function afterSet (
   }
 }
 
-/** With `overlap: 'wait'`, a pause only holds runs back, as an outage does. */
-const skipsRuns = ({ timing }: Timetable, isPaused: boolean): boolean => isPaused && timing.overlap !== 'wait'
+const skipsRuns = ({ timing }: Timetable, isPaused: boolean): boolean => isPaused && !catchesUpAfterPause(timing)
 
 /** Pauses or resumes a schedule. If the pause skips runs, those that are overdue when it begins count as dropped. */
 export function afterPause (table: Timetable, before: Progression, nowMs: number, isPaused: boolean): Progression {
@@ -176,7 +177,7 @@ export function afterPause (table: Timetable, before: Progression, nowMs: number
 
 /** Returns the time of the next run. A paused schedule is treated as if it were resumed now. */
 export const upcoming = (table: Timetable, { position, isPaused }: Progression, nowMs: number): Position =>
-  skipsRuns(table, isPaused) && isDue(position, nowMs) ? table.after(nowMs, position.utcOffsetMs) : position
+  skipsRuns(table, isPaused) && isDue(position, nowMs) ? table.after(nowMs, position.utcOffsetMs) : table.corrected(position)
 
 /** Skips the runs due up to `untilMs` (inclusive), counts them as dropped, and ends any catch-up after an outage. */
 function dropUntil (table: Timetable, before: Progression, untilMs: number): Progression {
@@ -215,7 +216,7 @@ export const lossOfChange = (timing: Timing, droppedTicks: number): Loss | undef
   lossOf(keepsLateRuns(timing) ? droppedTicks : 0, 'they were overdue when it was paused or its timing was changed')
 
 /** Clients fill in the default window before a schedule is stored, so only another length shows a user's choice. */
-const keepsLateRuns = ({ windowMs, overlap }: Timing): boolean => windowMs !== defaultWindowMs || overlap === 'wait'
+const keepsLateRuns = (timing: Timing): boolean => timing.windowMs !== defaultWindowMs || catchesUpAfterPause(timing)
 
 function lossOf (ticks: number, reason: string): Loss | undefined {
   const count = ticks < countedTicksMax - 1 ? ticks : `at least ${ticks}`

@@ -9,7 +9,7 @@
  *                 one runs, or none           one per step        position
  * ```
  */
-import { isHourly, lastTickOfDay, nextCronTick } from '../../../base/timing/cron.ts'
+import { hasDayStepOfOne, isHourly, lastTickOfDay, nextCronTick } from '../../../base/timing/cron.ts'
 import { hasSameTicks, type Timing } from './timing.ts'
 import { systemZones, utc, type Zone, type ZoneTable } from '../../../base/timing/zones.ts'
 
@@ -69,6 +69,16 @@ export class Timetable {
   start (nowMs: number, previous?: { readonly timing: Timing, readonly position: Position }): Position {
     if (previous !== undefined && hasSameTicks(previous.timing, this.timing)) return previous.position
     return this.after(Math.max(nowMs, previous?.position.sinceMs ?? 0), 0)
+  }
+
+  /**
+   * Up to 0.7.0, a day field with a step of one made a schedule daily, so its stored due time may be on a wrong day.
+   * Returns the right position, which is the given object if that is right.
+   */
+  corrected (position: Position): Position {
+    if (!hasDayStepOfOne(this.timing.cron) || position.dueMs <= position.sinceMs) return position
+    const next = this.after(position.sinceMs, position.utcOffsetMs)
+    return next.dueMs > position.dueMs ? next : position
   }
 
   /** Decides which run of a due schedule starts now, and computes the next due time, which may have passed too. */

@@ -19,8 +19,15 @@ export interface Timing {
   readonly missed: typeof missedPolicies[number]
   /** While the previous run is unfinished, `skip` drops a run, `wait` holds it back, and `allow` starts it. */
   readonly overlap: typeof overlapPolicies[number]
+  /** True if `overlap` is `wait` only by default. A pause then drops runs, as it does with `skip` and `allow`. */
+  readonly isDefaultOverlap?: boolean | undefined
 }
 
+/** Whether a pause only holds runs back, as an outage does. Otherwise it drops them. */
+export const catchesUpAfterPause = ({ overlap, isDefaultOverlap }: Timing): boolean =>
+  overlap === 'wait' && isDefaultOverlap !== true
+
+export const defaultOverlap = { overlap: 'wait', isDefaultOverlap: true } as const
 export const defaultWindowMs = 60_000
 const scheduleNameBytesMax = 200
 /** The maximum number of schedules in one partition, or in one job queue. */
@@ -35,15 +42,18 @@ const windowTicksMax = 1000
 const countFromMs = Date.UTC(2024, 0, 1) - 1
 
 /** Serializes a timing for storage. The text is ASCII if the timing is valid, and under 800 bytes. */
-export function ruleOf ({ cron, timeZone, everyMs, offsetMs, windowMs, missed, overlap }: Timing): string {
-  return [cron, timeZone, everyMs, offsetMs, windowMs, missed, overlap].join('|')
+export function ruleOf (timing: Timing): string {
+  const { cron, timeZone, everyMs, offsetMs, windowMs, missed, overlap } = timing
+  // A worker of 0.7.0 that shares the database keeps the word `default`, and then drops runs as with its own default.
+  const policy = overlap === 'wait' && !catchesUpAfterPause(timing) ? 'default' : overlap
+  return [cron, timeZone, everyMs, offsetMs, windowMs, missed, policy].join('|')
 }
 
 /** Parses a timing that {@link ruleOf} has serialized. */
 export function timingOfRule (rule: string): Timing {
   const [cron = '', timeZone = '', everyMs, offsetMs, windowMs, missed, overlap] = rule.split('|')
   const numbers = { everyMs: Number(everyMs), offsetMs: Number(offsetMs), windowMs: Number(windowMs) }
-  return { cron, timeZone, ...numbers, missed, overlap } as Timing
+  return { cron, timeZone, ...numbers, missed, ...overlap === 'default' ? defaultOverlap : { overlap } } as Timing
 }
 
 /** Whether two timings are due at the same times. Their policies for late and overlapping runs may differ. */

@@ -8,9 +8,11 @@ import {
   lossOfStep,
   planStep,
   planTrigger,
-  type Progression
+  type Progression,
+  upcoming
 } from '../../../../src/protocol/domain/schedules/progression.ts'
 import { Timetable } from '../../../../src/protocol/domain/schedules/timetable.ts'
+import { ruleOf, timingOfRule } from '../../../../src/protocol/domain/schedules/timing.ts'
 import { type JobScheduleTiming, timingOf } from '../../../../src/client/schedule-timing.ts'
 
 const startMs = Date.UTC(2027, 0, 1)
@@ -42,7 +44,7 @@ class Subject {
 
 t.test('runs that outlast the window and the interval work off the backlog, and start no new one', async t => {
   for (const [missed, ran] of [['once', [8, 9, 10]], ['skip', [9, 10]]] as const) {
-    const subject = new Subject({ every: '1m', window: '2m', missed })
+    const subject = new Subject({ every: '1m', window: '2m', missed, overlap: 'skip' })
     subject.sweep(10.5)
     for (const run of ran.keys()) {
       for (const minute of [11, 12, 13, 14, 15]) subject.sweep(minute + 5 * run, true)
@@ -53,14 +55,14 @@ t.test('runs that outlast the window and the interval work off the backlog, and 
 })
 
 t.test('the newest tick runs after a second outage during the backlog of the first', async t => {
-  const subject = new Subject({ cron: '* * * * *' })
+  const subject = new Subject({ cron: '* * * * *', overlap: 'skip' })
   for (const minutes of [10.5, 60.5, 60.6, 60.7]) subject.sweep(minutes)
   t.same([subject.ran, subject.state.droppedTicks], [[9, 59, 60], 57])
 })
 
 t.test('the ticks of an outage wait for a run that has outlasted it, and the late ones are dropped at once', async t => {
   for (const [missed, ran] of [['once', [1, 59, 60]], ['skip', [1, 60]]] as const) {
-    const subject = new Subject({ cron: '* * * * *', missed })
+    const subject = new Subject({ cron: '* * * * *', missed, overlap: 'skip' })
     subject.sweep(1)
     for (const minutes of [30.5, 31, 60.5, 61]) subject.sweep(minutes, true)
     t.same([subject.ran, subject.state.droppedTicks], [[1], 60 - ran.length])
@@ -71,8 +73,9 @@ t.test('the ticks of an outage wait for a run that has outlasted it, and the lat
 
 t.test('without workers, runs can wait within a window, and those that are dropped despite it are reported', async t => {
   const cases: Array<[JobScheduleTiming, ran: number[], lostTicks: number]> = [
-    [{}, [1], 0],
-    [{ window: '1h' }, [1], 7],
+    [{}, [1, 7, 8], 5],
+    [{ overlap: 'skip' }, [1], 0],
+    [{ window: '1h', overlap: 'skip' }, [1], 7],
     [{ window: '1h', overlap: 'wait' }, [1, 2, 3, 4, 5, 6, 7, 8], 0],
     [{ window: '3m', overlap: 'wait' }, [1, 5, 6, 7, 8], 3],
     [{ window: '3m', overlap: 'wait', missed: 'skip' }, [1, 6, 7, 8], 4]
@@ -96,6 +99,47 @@ t.test('a pause holds waiting runs back within the window, and those beyond it a
     subject.state = afterPause(subject.table, subject.state, at(6.5), false)
     for (let run = 0; run < 9; run++) subject.sweep(6.5)
     t.same([subject.ran, subject.lostTicks], [ran, lostTicks])
+  }
+})
+
+t.test('a pause drops runs unless the schedule has chosen to wait, also after it was stored', async t => {
+  const cases: Array<[JobScheduleTiming, ran: number[]]> = [[{}, []], [{ window: '1h' }, []], [{ overlap: 'wait' }, [5]]]
+  for (const [timing, ran] of cases) {
+    const subject = new Subject({ every: '5m', ...timing })
+    subject.table = new Timetable(timingOfRule(ruleOf(subject.table.timing)))
+    subject.state = afterPause(subject.table, subject.state, at(1), true)
+    subject.state = afterPause(subject.table, subject.state, at(9), false)
+    subject.sweep(9)
+    t.same([subject.table.timing.overlap, subject.ran], ['wait', ran])
+  }
+})
+
+t.test('a weekly schedule that was stored as due on another day waits for its weekday, and drops nothing', async t => {
+  const subject = new Subject({ cron: '0 9 * * *' })
+  subject.table = tableOf({ cron: '0 9 */1 * MON' })
+  // The first of January is a Friday.
+  const [friday, monday] = [9 * 60, (3 * 24 + 9) * 60]
+  t.equal(upcoming(subject.table, subject.state, startMs).dueMs, at(monday))
+  for (const minutes of [friday, monday]) subject.sweep(minutes)
+  t.same([subject.ran, subject.state.droppedTicks], [[monday], 0])
+})
+
+t.test('a day field with a step of one restricts nothing, while ranges and other steps select days', async t => {
+  const cases = {
+    '0 9 */1 * MON': [4, 11],
+    '0 0 9 1/1 * MON': [4, 11],
+    '0 9 2 * */1': [2, 33],
+    '0 9 2 * 1/1': [2, 33],
+    '0 9 2 * 0/1': [2, 33],
+    '0 9 ? * MON': [4, 11],
+    '0 9 1/1 1/1 1/1': [1, 2],
+    '0 9 1-31 * MON': [1, 2],
+    '0 9 11/1 * MON': [4, 11],
+    '0 9 */10 * MON': [1, 4]
+  }
+  for (const [cron, days] of Object.entries(cases)) {
+    const { table, state: { position } } = new Subject({ cron })
+    t.same([position, table.next(position)].map(({ dueMs }) => Math.ceil((dueMs - startMs) / 86_400_000)), days, cron)
   }
 })
 

@@ -54,7 +54,7 @@ t.test('timings as people write them', async t => {
   t.equal(problemOf({ cron: '* * * * *', window: '1000m' }), undefined)
   t.equal(timingOf({ cron: '0 9 * March,may Monday-Wednesday' }, 'jobs').cron, '0 9 * MAR,MAY MON-WED')
   const timing = timingOf({ cron: '@hourly' }, 'jobs')
-  t.match(timing, { cron: '0 * * * *', timeZone: 'UTC', windowMs: 60_000, missed: 'once', overlap: 'skip' })
+  t.match(timing, { cron: '0 * * * *', timeZone: 'UTC', windowMs: 60_000, missed: 'once', overlap: 'wait' })
   t.strictSame(timingOfRule(ruleOf(timing)), timing)
   t.equal(localTime(at('01-01T01:00'), -3.5 * hourMs), '2026-12-31 21:30:00-03:30')
 })

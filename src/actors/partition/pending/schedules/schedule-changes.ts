@@ -12,7 +12,7 @@ import {
   planTrigger
 } from '../../../../protocol/domain/schedules/progression.ts'
 import { Timetable } from '../../../../protocol/domain/schedules/timetable.ts'
-import { hasSameTicks, ruleOf, schedulesMax } from '../../../../protocol/domain/schedules/timing.ts'
+import { catchesUpAfterPause, hasSameTicks, ruleOf, schedulesMax } from '../../../../protocol/domain/schedules/timing.ts'
 import type { JobColumns } from '../../../../storage/pending/entries.ts'
 import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
@@ -107,7 +107,7 @@ export class ScheduleChanges {
     const dateMs = this.#table.dateFor(schedule, isPaused ? this.#dependencies.time.dueMs : call.dateMs)
     const before = this.#table.progressionOf(schedule)
     const after = afterPause(schedule.timetable!, before, dateMs, isPaused)
-    const startsNow = before.isPaused && schedule.timetable!.timing.overlap !== 'wait'
+    const startsNow = before.isPaused && !catchesUpAfterPause(schedule.timetable!.timing)
     this.hold(schedule)
     const droppedTicks = this.#table.change(schedule, after, this.#table.jumpColumnsOf(schedule, after, startsNow))
     return this.#commit(call, schedule, 0, () => this.#dropped(schedule, droppedTicks, call.dateMs))

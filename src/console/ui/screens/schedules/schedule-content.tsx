@@ -10,7 +10,7 @@ import { textOf } from '../../text/bytes.ts'
 import { typedDuration } from '../../text/format.ts'
 import { JobOptions, jobOptionsIn } from '../jobs/job-actions.tsx'
 import { HeadersField, headersIn } from '../messages/produce.tsx'
-import { overlapTexts } from './timing.tsx'
+import { chosenOverlap, overlapTexts } from './timing.tsx'
 
 export type OfMessages = Result<'GET /topics/:topic/schedules/:name'>
 export type OfJobs = Result<'GET /tubes/:tube/schedules/:name'>
@@ -72,7 +72,7 @@ export function JobFields ({ schedule }: { schedule: OfJobs | undefined }): VNod
       <Select
         name='overlap'
         label='If the last job is unfinished'
-        initial={schedule?.overlap}
+        initial={schedule && chosenOverlap(schedule)}
         options={Object.entries(overlapTexts)} />
     </Row>
     <JobOptions
@@ -88,7 +88,7 @@ export function jobIn (values: Values, schedule: OfJobs | undefined): Body<'PUT 
   return {
     ...jobOptionsIn(values),
     body: edited(values.body, schedule?.body) ?? undefined,
-    overlap: values.overlap as OfJobs['overlap'],
+    overlap: (values.overlap || undefined) as OfJobs['overlap'] | undefined,
     ...schedule?.onChildFailure && { children: [...schedule.children], onChildFailure: schedule.onChildFailure }
   }
 }

@@ -14,7 +14,7 @@ import { bytes, count, duration } from '../../text/format.ts'
 import { LastRun, RunState } from './last-run.tsx'
 import { ControlSchedule, DeleteSchedule, SetSchedule, type Target } from './schedule-actions.tsx'
 import { Content, type OfJobs, type OfMessages } from './schedule-content.tsx'
-import { missedTexts, overlapTexts, Runs, timingText } from './timing.tsx'
+import { chosenOverlap, missedTexts, overlapTexts, Runs, timingText } from './timing.tsx'
 
 /** A run is shown as late only after this long, because the browser's clock may differ from the brokers'. */
 const lateMsMin = 15_000
@@ -142,7 +142,7 @@ function ScheduleDrawer ({ schedule, isLate }: { schedule: Schedule, isLate: boo
         Size: bytes(schedule.bytes),
         'Catch-up window': duration(schedule.windowMs),
         'Older runs': missedTexts[schedule.missed],
-        'If the last job is unfinished': tube !== null && overlapTexts[schedule.overlap],
+        'If the last job is unfinished': tube !== null && overlapTexts[chosenOverlap(schedule)],
         'Dropped runs': count(schedule.droppedTicks)
       }} />
     <div class='part'>

@@ -7,7 +7,16 @@ import type { QueryFor } from '../../state/api.ts'
 import { duration, typedDuration } from '../../text/format.ts'
 
 export const missedTexts = { once: 'Run once', skip: 'Are dropped' }
-export const overlapTexts = { skip: 'Drop the run', wait: 'Wait for it', allow: 'Put another job' }
+export const overlapTexts = {
+  '': 'Wait for it',
+  wait: 'Wait, also through a pause',
+  skip: 'Drop the run',
+  allow: 'Put another job'
+}
+
+/** Returns the overlap policy with which a schedule was set, or the empty text if it has the default. */
+export const chosenOverlap = ({ overlap, catchesUpAfterPause }: Schedule): keyof typeof overlapTexts =>
+  overlap === 'wait' && !catchesUpAfterPause ? '' : overlap
 
 export function timingText ({ cron, timeZone, everyMs, offsetMs }: Schedule): string {
   if (cron !== null) return `${cron} in ${timeZone}`
