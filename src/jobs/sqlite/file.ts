@@ -1,34 +1,57 @@
 /**
  * The connection to a SQLite file of jobs. All calls of an event loop turn run in one transaction, so that they share
- * one sync. The file may be the application's own database, so a transaction takes the write lock only once it writes.
- * SQLite also takes that lock for an UPDATE that matches no row, so polls must look before they change anything.
+ * one sync. The file may be the application's own database, so a transaction takes the write lock only once it writes,
+ * and never holds it across an `await`. SQLite also takes that lock for an UPDATE that matches no row, so polls must
+ * look before they change anything.
+ *
+ * Two copies of SQLite in one process do not see each other's locks (sqlite.org/howtocorrupt.html), so a file with the
+ * application's tables is used only through the application's driver.
  */
-import type { DatabaseSync, StatementSync } from 'node:sqlite'
+import { existsSync } from 'node:fs'
 import { type BackOff, backOffMs } from '../../base/back-off.ts'
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom } from '../../base/prng.ts'
-import { isError, isUint8Array } from '../../base/host/realms.ts'
 import { programImmediate } from '../../base/host/program-time.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { sleep } from '../../client/timers.ts'
-import { checkVersion, prepareTables, type Tables } from './schema.ts'
+import { rejection } from '../queue/arguments.ts'
+import { takeOverCheckpoints } from './checkpoints.ts'
+import {
+  bindable,
+  failure,
+  fileOf,
+  hasCode,
+  isInTransaction,
+  prepare,
+  rollBack,
+  type SQLiteDatabase,
+  type SQLiteDriver,
+  type SQLValue,
+  type Statement
+} from './connection.ts'
+import { checkUnshared, checkVersion, prepareTables, type Tables } from './schema.ts'
 
 /** The back-off while another process writes. SQLite's own busy timeout would block the event loop. */
 const busyBackOff: BackOff = { firstMs: 1, msMax: 20 }
 
-export type SQLValue = string | number | Uint8Array | null
-
 /** The `+ 0` avoids a recompilation: SQLite compiles a statement again each time a bare `LIMIT ?` is bound. */
 export const limit = 'LIMIT ? + 0'
-
-/** An empty view of a one-byte buffer. Node 22 binds an empty array as NULL unless it has memory behind it. */
-const emptyBlob = new Uint8Array(1).subarray(0, 0)
-const bindable = (value: SQLValue): SQLValue => isUint8Array(value) && value.length === 0 ? emptyBlob : value
 
 interface Call {
   readonly run: () => unknown
   readonly resolve: (result: unknown) => void
   readonly reject: (error: unknown) => void
+}
+
+interface Connection {
+  readonly database: SQLiteDatabase
+  readonly statements: Map<string, Statement>
+}
+
+interface Settings {
+  readonly flush: 'always' | 'os'
+  readonly timeoutMs: number
+  readonly driver: SQLiteDriver | undefined
 }
 
 export class SQLiteFile {
@@ -38,38 +61,58 @@ export class SQLiteFile {
    * need correcting. It starts as Infinity, because that may have happened before the process started.
    */
   latestMs = Infinity
-  readonly #flush: 'always' | 'os'
-  readonly #timeoutMs: number
-  readonly #statements = new Map<string, StatementSync>()
-  #database: DatabaseSync | undefined
+  readonly #settings: Settings
+  /** The application's connections that have been found to belong to this file. */
+  readonly #joined = new WeakMap<object, Connection>()
+  /** The connection on which statements run. It is our own, except during {@link within}. */
+  #connection: Connection | undefined
   #tables: Tables | undefined
+  /** The newest row of `sqlite_schema` at the last search for the application's tables. */
+  #schemaRow = 0
+  #afterCommit: (() => void) | undefined
   #calls: Call[] = []
   #isPlanned = false
 
-  constructor (path: string, flush: 'always' | 'os', timeoutMs: number) {
+  constructor (path: string, settings: Settings) {
     this.path = path
-    this.#flush = flush
-    this.#timeoutMs = timeoutMs
+    this.#settings = settings
   }
 
   async open (): Promise<void> {
-    // Imported lazily, because some versions of Node.js warn that the module is experimental.
-    const { DatabaseSync } = await import('node:sqlite')
+    const { path } = this
+    const { driver, flush } = this.#settings
     try {
-      const database = this.#database = new DatabaseSync(this.path)
-      const synchronous = this.#flush === 'always' ? 'FULL' : 'NORMAL'
-      await this.#whenFree(`PRAGMA journal_mode = WAL; PRAGMA synchronous = ${synchronous}`)
-      this.#tables = await this.transact(() => prepareTables(database, this.path))
+      const Driver = driver ?? await this.#builtInDriver()
+      const database = new Driver(path)
+      this.#connection = { database, statements: new Map() }
+      database.exec('PRAGMA busy_timeout = 0')
+      await this.#whenFree(() => {
+        if (driver === undefined) checkUnshared(database, path)
+        database.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = ${flush === 'always' ? 'FULL' : 'NORMAL'}`)
+        this.#afterCommit = takeOverCheckpoints(database, Driver)
+      })
+      this.#tables = await this.transact(() => prepareTables(database, path))
     } catch (error) {
       this.close()
-      throw failure(error, this.path)
+      throw this.#failure(error)
     }
   }
 
+  async #builtInDriver (): Promise<SQLiteDriver> {
+    // Imported lazily, because some versions of Node.js warn that the module is experimental.
+    const { DatabaseSync } = await import('node:sqlite')
+    if (!existsSync(`${this.path}-wal`)) return DatabaseSync
+    // Another copy of SQLite may be using this log. A connection that can write would delete it when it is closed.
+    const database = new DatabaseSync(this.path, { readOnly: true })
+    this.#connection = { database, statements: new Map() }
+    await this.#whenFree(() => checkUnshared(database, this.path))
+    this.close()
+    return DatabaseSync
+  }
+
   close (): void {
-    this.#statements.clear()
-    this.#database?.close()
-    this.#database = this.#tables = undefined
+    this.#connection?.database.close()
+    this.#connection = this.#tables = this.#afterCommit = undefined
     this.latestMs = Infinity
   }
 
@@ -94,12 +137,12 @@ export class SQLiteFile {
   }
 
   /** Returns a cached prepared statement. `{jobs}` and `{bodies}` in `sql` stand for this file's table names. */
-  statement (sql: string): StatementSync {
-    let statement = this.#statements.get(sql)
+  statement (sql: string): Statement {
+    const { database, statements } = this.#connection!
+    let statement = statements.get(sql)
     if (statement === undefined) {
       const { jobs, bodies } = this.#tables!
-      statement = this.#database!.prepare(sql.replaceAll('{jobs}', jobs).replaceAll('{bodies}', bodies))
-      this.#statements.set(sql, statement)
+      statements.set(sql, statement = prepare(database, sql.replaceAll('{jobs}', jobs).replaceAll('{bodies}', bodies)))
     }
     return statement
   }
@@ -123,9 +166,51 @@ export class SQLiteFile {
     this.run(`UPDATE ${table} SET ${assignment} WHERE ${condition}`, value, value)
   }
 
-  /** Rereads the schema version, which a newer program may have raised. */
-  #checkVersion (): void {
-    checkVersion(this.get<{ version: number }>('SELECT version FROM ringmq_schema')!.version, this.path)
+  /** Rereads the schema, because a newer program may have raised its version, or the application added its tables. */
+  #checkSchema (): void {
+    const sql = 'SELECT version, (SELECT max(rowid) FROM sqlite_schema) AS row FROM ringmq_schema'
+    const { version, row } = this.get<{ version: number, row: number }>(sql)!
+    checkVersion(version, this.path)
+    if (row !== this.#schemaRow && this.#settings.driver === undefined) checkUnshared(this.#connection!.database, this.path)
+    this.#schemaRow = row
+  }
+
+  /** Runs a function at once, in the open transaction of the application's connection. If it throws, it is undone. */
+  within<T> (application: object, run: () => T): T {
+    const own = this.#connection
+    if (own === undefined) throw this.#closed()
+    try {
+      const { database } = this.#connection = this.#joined.get(application) ?? this.#join(application, own)
+      if (!isInTransaction(database)) throw rejection('transaction: the connection has none; run BEGIN IMMEDIATE first')
+      database.exec('SAVEPOINT ringmq')
+      try {
+        // Take the write lock first. SQLite does not wait for it in a transaction that has already read.
+        this.run('UPDATE ringmq_schema SET version = version WHERE FALSE')
+        this.#checkSchema()
+        const result = run()
+        database.exec('RELEASE ringmq')
+        return result
+      } catch (error) {
+        rollBack(database, 'ROLLBACK TO ringmq; RELEASE ringmq')
+        throw error
+      }
+    } catch (error) {
+      throw failure(error, this.path, 'give your connection a busy timeout, and begin with BEGIN IMMEDIATE')
+    } finally {
+      this.#connection = own
+    }
+  }
+
+  #join (database: object, own: Connection): Connection {
+    const { driver } = this.#settings
+    if (driver === undefined || !(database instanceof driver)) {
+      throw rejection('transaction: it must be a connection of the class that SQLiteStorage was given as its driver')
+    }
+    const file = fileOf(database)
+    if (file === '' || file !== fileOf(own.database)) throw rejection(`transaction: it is no connection to ${this.path}`)
+    const connection = { database, statements: new Map() }
+    this.#joined.set(database, connection)
+    return connection
   }
 
   /** Runs a function in the transaction shared by this event loop turn, and returns its result after the commit. */
@@ -140,92 +225,70 @@ export class SQLiteFile {
   }
 
   async #commit (): Promise<void> {
-    if (!this.#tryAtOnce()) await this.#runLocked()
+    await this.#runTogether(this.#calls.splice(0))
     this.#isPlanned = this.#calls.length > 0
     if (this.#isPlanned) programImmediate(async () => await this.#commit())
   }
 
-  /** Runs the waiting calls without asking for the write lock first. Returns false if they must be run again. */
-  #tryAtOnce (): boolean {
-    if (this.#database === undefined) return false
-    const calls = this.#calls.splice(0)
-    try {
-      this.#database.exec('BEGIN DEFERRED')
-      this.#runAndCommit(calls)
-    } catch (error) {
-      if (codeOf(error) === sqliteBusy || isRejection(error)) {
-        this.#calls = calls.concat(this.#calls)
-        return false
-      }
-      for (const { reject } of calls) reject(failure(error, this.path))
-    }
-    return true
-  }
-
-  async #runLocked (): Promise<void> {
-    const problem: unknown = await this.#whenFree('BEGIN IMMEDIATE').then(() => undefined, error => error)
-    const calls = this.#calls
-    this.#calls = []
-    try {
-      if (problem !== undefined) throw problem
-      await this.#runTogether(calls)
-    } catch (error) {
-      for (const { reject } of calls) reject(failure(error, this.path))
-    }
-  }
-
   /** Runs the calls in one transaction. If SQLite rejects it, retries the calls in halves to find the one at fault. */
-  async #runTogether (calls: readonly Call[]): Promise<void> {
+  async #runTogether (calls: Call[], isHalf = false): Promise<void> {
     try {
-      this.#runAndCommit(calls)
+      await this.#whenFree((database, isRetry) => {
+        database.exec(isRetry ? 'BEGIN IMMEDIATE' : 'BEGIN DEFERRED')
+        if (!isHalf) calls = calls.concat(this.#calls.splice(0))
+        this.#runAndCommit(database, calls)
+      })
     } catch (error) {
+      // The calls that came meanwhile fail too, so that timeouts do not add up.
+      if (hasCode(error, 'SQLITE_BUSY')) calls = calls.concat(this.#calls.splice(0))
       // Retry only if SQLite certainly stored nothing. A commit whose fsync failed may still take effect.
-      if (!isRejection(error)) throw error
-      if (calls.length === 1) return calls[0]!.reject(failure(error, this.path))
-      for (const half of [calls.slice(0, calls.length >> 1), calls.slice(calls.length >> 1)]) {
-        await this.#whenFree('BEGIN IMMEDIATE')
-        await this.#runTogether(half)
+      if (calls.length > 1 && hasCode(error, 'SQLITE_FULL', 'SQLITE_TOOBIG', 'SQLITE_CONSTRAINT')) {
+        await this.#runTogether(calls.slice(0, calls.length >> 1), true)
+        await this.#runTogether(calls.slice(calls.length >> 1), true)
+      } else {
+        for (const { reject } of calls) reject(this.#failure(error))
       }
     }
   }
 
   /** Runs the calls in the open transaction, and settles them after its commit. A failure rolls all of them back. */
-  #runAndCommit (calls: readonly Call[]): void {
+  #runAndCommit (database: SQLiteDatabase, calls: readonly Call[]): void {
     const { latestMs } = this
     try {
-      if (this.#tables !== undefined) this.#checkVersion()
+      if (this.#tables !== undefined) this.#checkSchema()
       const settlers = calls.map(settlerOf)
-      this.#database!.exec('COMMIT')
+      database.exec('COMMIT')
       for (const settle of settlers) settle()
     } catch (error) {
-      this.#rollBack()
+      rollBack(database)
       this.latestMs = Math.max(latestMs, this.latestMs)
       throw error
     }
+    this.#afterCommit?.()
   }
 
-  #rollBack (): void {
-    try {
-      this.#database?.exec('ROLLBACK')
-    } catch (error) {
-      // After some errors, such as a full disk, SQLite rolls back by itself and our ROLLBACK fails. Node 22.15 cannot
-      // tell us whether that has happened, so ignore the error.
-      if (codeOf(error) !== sqliteError) throw error
-    }
-  }
-
-  /** Runs a statement, and tries again while another process writes. */
-  async #whenFree (sql: string): Promise<void> {
-    const endMs = systemClock.monotonicMs() + this.#timeoutMs
-    for (let failures = 1;; failures++) {
-      if (this.#database === undefined) throw new RingMQError('CLOSED', `${this.path} is closed`)
+  /** Runs a function, and tries again while another connection writes. */
+  async #whenFree (run: (database: SQLiteDatabase, isRetry: boolean) => void): Promise<void> {
+    const endMs = systemClock.monotonicMs() + this.#settings.timeoutMs
+    for (let failures = 0;; failures++) {
+      if (this.#connection === undefined) throw this.#closed()
       try {
-        return this.#database.exec(sql)
+        return run(this.#connection.database, failures > 0)
       } catch (error) {
-        if (codeOf(error) !== sqliteBusy || systemClock.monotonicMs() > endMs) throw error
+        if (!hasCode(error, 'SQLITE_BUSY') || systemClock.monotonicMs() > endMs) throw error
       }
-      await sleep(backOffMs(busyBackOff, failures, cryptoRandom))
+      if (failures > 0) await sleep(backOffMs(busyBackOff, failures, cryptoRandom))
     }
+  }
+
+  #closed (): RingMQError {
+    return new RingMQError('CLOSED', `${this.path} is closed`)
+  }
+
+  #failure (error: unknown): RingMQError {
+    const ifBusy = 'commit your own transaction on this file before you call the queue, or give a put its connection ' +
+      'as the option transaction'
+    return failure(error, this.path, ifBusy)
   }
 }
 
@@ -241,29 +304,4 @@ function settlerOf ({ run, resolve, reject }: Call): () => void {
     if (!(error instanceof RingMQError)) throw error
     return () => reject(error)
   }
-}
-
-const sqliteError = 1
-const sqliteBusy = 5
-const sqliteFull = 13
-const sqliteTooBig = 18
-const sqliteConstraint = 19
-/** Returns SQLite's primary result code. The upper bits hold the extended code. */
-const codeOf = (error: unknown): number => ((error as { errcode?: number }).errcode ?? 0) & 0xff
-const isRejection = (error: unknown): boolean => [sqliteFull, sqliteTooBig, sqliteConstraint].includes(codeOf(error))
-
-function failure (error: unknown, path: string): RingMQError {
-  if (error instanceof RingMQError) return error
-  const [code, canRetry] = codeOf(error) === sqliteBusy
-    ? ['UNAVAILABLE', true] as const
-    : codeOf(error) === sqliteFull
-    ? ['QUEUE_FULL', true] as const
-    : ['STORAGE_FAILED', false] as const
-  const advice = code === 'UNAVAILABLE'
-    ? '; the queue has its own connection, so commit your own transaction on this file before you call the queue'
-    : ''
-  return new RingMQError(code, `${path}: ${isError(error) ? error.message : String(error)}${advice}`, {
-    canRetry,
-    cause: error
-  })
 }

@@ -90,9 +90,13 @@ export class SQLiteJobs {
     this.#clock = clock
   }
 
-  /** Sets `nowMs`. If the clock was set back, deadlines are capped at one full delay or time to run from now. */
   readClock (): void {
-    const now = this.nowMs = this.#clock.wallMs()
+    this.nowMs = this.#clock.wallMs()
+  }
+
+  /** If the clock was set back, caps each deadline at one full delay or time to run from now. */
+  correctDeadlines (): void {
+    const now = this.nowMs
     const file = this.#file
     if (now < file.latestMs) {
       for (const rows of [hasDeadline, 'is_expiring = 1']) {

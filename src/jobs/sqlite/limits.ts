@@ -157,7 +157,7 @@ export class SQLiteLimits {
     }
     const sql = `
       SELECT key, priority, served FROM ringmq_lanes WHERE topic = ? AND priority >= 0 ORDER BY priority, served`
-    yield* this.#file.statement(sql).iterate(topic) as Iterable<unknown> as Iterable<Lane>
+    yield* this.#file.statement(sql).iterate(topic) as Iterable<Lane>
   }
 
   /** Whether a fairness key is throttled or held. */

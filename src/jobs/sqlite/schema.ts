@@ -5,16 +5,11 @@
  * created at version 1, and takes the same steps to the newest version as an old one.
  */
 import { RingMQError } from '../../client/errors/error.ts'
+import { column, type SQLiteDatabase } from './connection.ts'
 
 export interface Tables {
   readonly jobs: string
   readonly bodies: string
-}
-
-/** The part of `DatabaseSync` that this module uses. */
-interface Database {
-  exec(sql: string): void
-  prepare(sql: string): { all(...values: string[]): Array<Record<string, unknown>> }
 }
 
 /** Raise the schema version only for changes that the last release cannot work with, unlike a further column. */
@@ -27,12 +22,10 @@ const plainNames = ['jobs', 'bodies', 'jobs_in_order', 'jobs_by_deadline', 'jobs
  *
  * @throws RingMQError  STORAGE_FAILED: a newer version has written them
  */
-export function prepareTables (database: Database, path: string): Tables {
-  const columnsOf = (table: string): unknown[] =>
-    database.prepare('SELECT name FROM pragma_table_info(?)').all(table).map(row => row['name'])
-  if (columnsOf('ringmq_schema').length === 0) {
-    const hasOurTables = ['rank', 'ttr_ms', 'wait_ms', 'token'].every(name => columnsOf('jobs').includes(name))
-    const names = database.prepare('SELECT lower(name) AS name FROM sqlite_schema').all().map(row => row['name'])
+export function prepareTables (database: SQLiteDatabase, path: string): Tables {
+  if (columnsOf(database, 'ringmq_schema').length === 0) {
+    const hasOurTables = hasPlainNames(database)
+    const names = column(database, 'SELECT lower(name) FROM sqlite_schema')
     // Prefix the table names if the application already uses one of them, such as `jobs`, for its own data.
     const prefix = !hasOurTables && plainNames.some(name => names.includes(name)) ? 'ringmq_' : ''
     if (!hasOurTables) database.exec(creation(tablesOf(prefix)))
@@ -41,14 +34,13 @@ export function prepareTables (database: Database, path: string): Tables {
       INSERT INTO ringmq_schema VALUES (1, '${prefix}');
     `)
   }
-  const [found] = database.prepare('SELECT * FROM ringmq_schema').all()
-  const version = Number(found?.['version'])
+  const version = Number(column(database, 'SELECT version FROM ringmq_schema')[0])
   checkVersion(version, path)
-  const first = tablesOf(found?.['prefix'] === 'ringmq_' ? 'ringmq_' : '')
+  const first = tablesOf(column(database, 'SELECT prefix FROM ringmq_schema')[0] === 'ringmq_' ? 'ringmq_' : '')
   const newest = { ...first, jobs: featuresJobs }
   const present = version < 2 ? first : newest
-  const columns = columnsOf(present.jobs)
-  for (const [column, sql] of Object.entries(additions(present))) if (!columns.includes(column)) database.exec(sql)
+  const columns = columnsOf(database, present.jobs)
+  for (const [name, sql] of Object.entries(additions(present))) if (!columns.includes(name)) database.exec(sql)
   if (version < 2) addFeatures(database, first)
   if (version < 3) addKeyLimits(database)
   return newest
@@ -60,6 +52,27 @@ export function checkVersion (version: number, path: string): void {
     throw new RingMQError('STORAGE_FAILED', `${path} was written by a newer version of this library`)
   }
 }
+
+/** @throws RingMQError  INVALID_ARGUMENT: the file has a table that is not ours */
+export function checkUnshared (database: SQLiteDatabase, path: string): void {
+  const sql = `
+    SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND name NOT GLOB 'ringmq_*'`
+  const table = column(database, sql).find(name => !plainNames.includes(name as string) || !hasPlainNames(database))
+  if (table === undefined) return
+  throw new RingMQError(
+    'INVALID_ARGUMENT',
+    `${path} has the application's table ${table}, and two copies of SQLite in one process lose each other's data: ` +
+      'give SQLiteStorage the class with which the application opens the file as the option driver, such as Database ' +
+      'of better-sqlite3 or DatabaseSync of node:sqlite, or keep the jobs in a file of their own'
+  )
+}
+
+const columnsOf = (database: SQLiteDatabase, table: string): unknown[] =>
+  column(database, 'SELECT name FROM pragma_table_info(?)', table)
+
+/** Whether `jobs` and `bodies` are ours. */
+const hasPlainNames = (database: SQLiteDatabase): boolean =>
+  ['rank', 'ttr_ms', 'wait_ms', 'token'].every(name => columnsOf(database, 'jobs').includes(name))
 
 const tablesOf = (prefix: string): Tables => ({ jobs: `${prefix}jobs`, bodies: `${prefix}bodies` })
 
@@ -117,7 +130,7 @@ const refusal = "SELECT RAISE(ABORT, 'this file uses features of a newer version
  * Upgrades to schema version 2. A forgotten program of version 1 would delete the children of flows unnoticed. So the
  * jobs table is renamed, and a view with its old name rejects such writes.
  */
-function addFeatures (database: Database, { jobs }: Tables): void {
+function addFeatures (database: SQLiteDatabase, { jobs }: Tables): void {
   database.exec(`
     PRAGMA legacy_alter_table = ON; -- The program's own views and triggers are neither checked nor changed.
     ALTER TABLE ${jobs} RENAME TO ${featuresJobs};
@@ -180,7 +193,7 @@ function addFeatures (database: Database, { jobs }: Tables): void {
 }
 
 /** Upgrades from schema version 2 to 3, which has the rates and holds of fairness keys. */
-function addKeyLimits (database: Database): void {
+function addKeyLimits (database: SQLiteDatabase): void {
   database.exec(`
     ALTER TABLE ${featuresJobs} ADD COLUMN holds_key INTEGER;
     CREATE INDEX ringmq_jobs_holding ON ${featuresJobs} (topic, key) WHERE state = 'delayed' AND holds_key = 1;

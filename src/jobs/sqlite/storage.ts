@@ -8,6 +8,7 @@ import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import { checkedBytes, checkedTimeout, checkOptions } from '../queue/arguments.ts'
 import { expiredOutcome } from '../storage/fair-claim.ts'
 import { cancel, childrenOf, isFinished, settle, statusOf } from '../storage/flow-rules.ts'
+import type { SQLiteDriver } from './connection.ts'
 import { SQLiteControl } from './control.ts'
 import { SQLiteFile } from './file.ts'
 import { SQLiteJobs } from './jobs.ts'
@@ -42,6 +43,11 @@ export interface SQLiteStorageOptions {
   /** The database file, which is created if it does not exist. It must be on a local disk. */
   readonly path: string
   /**
+   * The class with which the application opens the same file: `Database` of better-sqlite3 or libsql, or `DatabaseSync`
+   * of node:sqlite. The storage opens its own connection with it. Without it, a file with other tables is refused.
+   */
+  readonly driver?: SQLiteDriver | undefined
+  /**
    * With `always`, the default, acknowledged calls survive a power loss. With `os`, they survive only a crash of the
    * process, but are faster.
    */
@@ -74,12 +80,17 @@ export class SQLiteStorage implements JobStorage {
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: SQLiteStorageOptions) {
-    checkOptions(options, ['path', 'flush', 'bytesMax', 'timeout', 'clock'])
-    const { path, flush = 'always', bytesMax = defaultBytesMax, clock = programClock } = options ?? {}
+    checkOptions(options, ['path', 'driver', 'flush', 'bytesMax', 'timeout', 'clock'])
+    const { path, driver, flush = 'always', bytesMax = defaultBytesMax, clock = programClock } = options ?? {}
     if (typeof path !== 'string' || path === '') throw invalidArgument('path', path, 'the name of a file')
     if (flush !== 'always' && flush !== 'os') throw invalidArgument('flush', flush, "'always' or 'os'")
+    // The package sqlite3 is asynchronous. Only its connections have the method `each`.
+    if (driver !== undefined && (typeof driver?.prototype?.prepare !== 'function' || 'each' in driver.prototype)) {
+      const allowed = 'the class Database of better-sqlite3 or libsql, or DatabaseSync of node:sqlite'
+      throw invalidArgument('driver', driver, `${allowed}; with another driver, keep the jobs in a file of their own`)
+    }
     this.#bytesMax = checkedBytes(bytesMax)
-    this.#file = new SQLiteFile(expandHome(path), flush, checkedTimeout(options.timeout))
+    this.#file = new SQLiteFile(expandHome(path), { driver, flush, timeoutMs: checkedTimeout(options.timeout) })
     this.#jobs = new SQLiteJobs(this.#file, clock, this.#bytesMax)
     this.#limits = new SQLiteLimits(this.#file, this.#jobs)
     this.#nodes = new SQLiteNodes(this.#file, this.#jobs, this.#limits, this.#bytesMax)
@@ -102,14 +113,23 @@ export class SQLiteStorage implements JobStorage {
   }
 
   async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
-    return await this.#transact(() => {
-      this.#checkCapacity()
-      for (const job of jobs) this.#file.checkNames(job.topic, job.key, job.debounceId)
-      return jobs.map(job => {
-        const known = this.#nodes.findUnique(job)
-        return { id: known ?? this.#nodes.insert(job), isNew: known === undefined }
-      })
-    })
+    return await this.#transact(() => this.#add(jobs))
+  }
+
+  /** @internal */
+  within (connection: object): Pick<SQLiteStorage, 'put' | 'add' | 'putFlow' | 'addFlow'> {
+    const joined = <T>(run: () => T): Promise<T> =>
+      Promise.resolve(this.#file.within(connection, () => {
+        // Deadlines are corrected only on our own connection, because the application may roll back.
+        this.#jobs.readClock()
+        return run()
+      }))
+    return {
+      put: jobs => joined(() => this.#add(jobs).map(({ id }) => id)),
+      add: jobs => joined(() => this.#add(jobs)),
+      putFlow: (jobs, onChildFailure) => joined(() => this.#addFlow(jobs, onChildFailure).id),
+      addFlow: (jobs, onChildFailure) => joined(() => this.#addFlow(jobs, onChildFailure))
+    }
   }
 
   async claim (wanted: readonly string[], count: number, token: string): Promise<StoredJob[]> {
@@ -185,12 +205,7 @@ export class SQLiteStorage implements JobStorage {
   }
 
   async addFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<AddedJob> {
-    return await this.#transact(() => {
-      this.#checkCapacity()
-      for (const job of jobs) this.#file.checkNames(job.topic, job.key)
-      const known = this.#nodes.findUnique(jobs.at(-1)!)
-      return { id: known ?? this.#nodes.insertFlow(jobs, onChildFailure), isNew: known === undefined }
-    })
+    return await this.#transact(() => this.#addFlow(jobs, onChildFailure))
   }
 
   async children (id: number): Promise<StoredChild[]> {
@@ -260,8 +275,28 @@ export class SQLiteStorage implements JobStorage {
   #transact<T> (run: () => T): Promise<T> {
     return this.#file.transact(() => {
       this.#jobs.readClock()
+      this.#jobs.correctDeadlines()
       return run()
     })
+  }
+
+  #add (jobs: readonly NewJob[]): AddedJob[] {
+    this.#checkNew(jobs)
+    return jobs.map(job => {
+      const known = this.#nodes.findUnique(job)
+      return { id: known ?? this.#nodes.insert(job), isNew: known === undefined }
+    })
+  }
+
+  #addFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): AddedJob {
+    this.#checkNew(jobs)
+    const known = this.#nodes.findUnique(jobs.at(-1)!)
+    return { id: known ?? this.#nodes.insertFlow(jobs, onChildFailure), isNew: known === undefined }
+  }
+
+  #checkNew (jobs: readonly NewJob[]): void {
+    this.#checkCapacity()
+    for (const job of jobs) this.#file.checkNames(job.topic, job.key, job.debounceId)
   }
 
   #passDeadline (id: number): void {
