@@ -208,7 +208,7 @@ t.test('missed ticks and a clock that is set back cause one warning each', async
 t.test('schedules keep ticking while all workers are busy', async t => {
   const clock = new VirtualClock()
   await using queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()
-  await queue.setSchedule('slow', { topic: 'a', body: 'slow', ttr: '1d' }, { every: '1h' })
+  await queue.setSchedule('slow', { topic: 'a', body: 'slow', ttr: '1d' }, { every: '1h', overlap: 'skip' })
   clock.advance(3_600_000)
   const job = await queue.reserve('a')
   clock.advance(3_600_000)

@@ -15,7 +15,6 @@ import {
   type Template,
   templateOf,
   tooManySchedules,
-  warnOfNamesake,
   withJobs,
   withPause
 } from '../schedules/schedule.ts'
@@ -66,10 +65,9 @@ export class MySQLSchedules {
   async set (given: NewSchedule): Promise<void> {
     const [{ name, job: { topic } }, { body, priority, ttrMs, keepMs = null }] = [given, templateOf(given)]
     const { schedules } = this.#tables
-    const other = await this.#database.transact(async session => {
+    await this.#database.transact(async session => {
       const near = await this.#lockNamed(session, name, topic)
       const [before] = chosen(near, topic)
-      const other = before ? undefined : near[0] ?? (await this.#lockNamed(session, name, undefined))[0]
       const count = before ? '0' : `(SELECT COUNT(*) FROM ${schedules})`
       const [row] = await session.rows(`SELECT ${now} AS now_ms, @@max_allowed_packet AS packet, ${count} AS others`)
       if (Number(row!['others']) >= schedulesMax) throw tooManySchedules()
@@ -87,9 +85,7 @@ export class MySQLSchedules {
       )
       const rest = body.subarray(bodyPartBytesMax)
       if (rest.length > 0) await session.runLarge(`UPDATE ${schedules} SET body_rest = ? WHERE name = ?`, [rest, id])
-      return other
     })
-    warnOfNamesake(given, other?.topic)
   }
 
   async delete (name: string, topic: string | undefined): Promise<boolean> {

@@ -20,7 +20,6 @@ import {
   type Template,
   templateOf,
   tooManySchedules,
-  warnOfNamesake,
   withJobs,
   withPause
 } from '../schedules/schedule.ts'
@@ -84,10 +83,7 @@ export class RedisSchedules {
         throw error
       }
       const entry = await this.#register(name, topic)
-      if (entry.id === id && !entry.isNew) {
-        const others = before ? [] : await this.#places(name, 2)
-        return warnOfNamesake(given, others.find(other => other.topic !== topic)?.topic)
-      }
+      if (entry.id === id && !entry.isNew) return
       id = entry.id
     }
     throw contended(name)
@@ -197,7 +193,7 @@ export class RedisSchedules {
   }
 
   async #chosen (name: string, topic: string | undefined, what: 'one' | 'body'): Promise<Read[]> {
-    const places = topic === undefined ? await this.#places(name, schedulesMax) : await this.#placesIn(name, topic)
+    const places = topic === undefined ? await this.#places(name) : await this.#placesIn(name, topic)
     const found: Read[] = []
     for (const place of places) {
       // Stop at three schedules, which are enough to show that the name is ambiguous.
@@ -237,8 +233,8 @@ export class RedisSchedules {
     await this.#topics.runAt('unregisterSchedule', this.#directory, [name, id, topic, stamp ?? ''])
   }
 
-  async #places (name: string, aliasesMax: number): Promise<Place[]> {
-    const pairs = await this.#topics.runAt('namedSchedules', this.#directory, [name, aliasesMax]) as Buffer[][]
+  async #places (name: string): Promise<Place[]> {
+    const pairs = await this.#topics.runAt('namedSchedules', this.#directory, [name, schedulesMax]) as Buffer[][]
     return pairs.map(([id, topic]) => ({ id: String(id), topic: String(topic) }))
   }
 

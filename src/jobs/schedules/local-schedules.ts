@@ -15,7 +15,6 @@ import {
   type Template,
   templateOf,
   tooManySchedules,
-  warnOfNamesake,
   withJobs,
   withPause
 } from './schedule.ts'
@@ -67,9 +66,7 @@ export class LocalSchedules {
     const near = store.named(name, topic)
     const [before] = chosen(near, topic)
     if (before === undefined && store.count >= schedulesMax) throw tooManySchedules()
-    const other = before === undefined ? near[0] ?? store.named(name)[0] : undefined
     store.set(newSchedule(before?.id ?? freeId(name, topic, near), given, store.nowMs, before), templateOf(given))
-    warnOfNamesake(given, other?.topic)
   }
 
   delete (name: string, topic: string | undefined): boolean {

@@ -8,7 +8,7 @@ import {
   upcoming
 } from '../../protocol/domain/schedules/progression.ts'
 import { Timetable } from '../../protocol/domain/schedules/timetable.ts'
-import { ambiguityText, namesakeText, schedulesMax } from '../../protocol/domain/schedules/timing.ts'
+import { ambiguityText, schedulesMax } from '../../protocol/domain/schedules/timing.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { warnOnce } from '../../client/warnings.ts'
 import type { StoredSchedule } from '../storage/storage-control.ts'
@@ -83,11 +83,6 @@ export function chosen<S extends Schedule> (namesakes: readonly S[], topic: stri
   const topics = [...new Set(found.map(schedule => schedule.topic))].sort()
   if (topics.length > 1) throw new RingMQError('INVALID_ARGUMENT', ambiguityText(found[0]!.name, topics))
   return found.sort((a, b) => Number(b.id === b.name) - Number(a.id === a.name))
-}
-
-/** Warns that a new schedule has the same name as a schedule of the topic `other`, if there is such a topic. */
-export function warnOfNamesake ({ name, job: { topic } }: NewSchedule, other: string | undefined): void {
-  if (other !== undefined) warnOnce(namesakeText(name, topic, other), `namesake ${name}`)
 }
 
 export function seenSchedule (schedule: Schedule, nowMs: number): JobScheduleInfo {

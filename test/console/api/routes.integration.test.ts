@@ -57,7 +57,8 @@ t.test('schedules are set, listed and deleted', async t => {
   })
   t.match(await ok(`PUT ${ofTube}`, { cron: '@yearly', timeZone: 'Asia/Tokyo', body: 'go' }), {
     topic: null,
-    overlap: 'skip',
+    overlap: 'wait',
+    catchesUpAfterPause: false,
     nextRuns: Array(3).fill({ localTime: /-01-01 00:00:00\+09:00$/ }),
     bytes: 2
   })
@@ -589,7 +590,10 @@ t.test('a broker shows its threads, disk and settings', async t => {
 })
 
 t.test('a schedule can let its runs wait', async t => {
-  t.has(await ok('PUT /tubes/turns/schedules/report', { every: '3650d', overlap: 'wait' }), { overlap: 'wait' })
+  t.has(await ok('PUT /tubes/turns/schedules/report', { every: '3650d', overlap: 'wait' }), {
+    overlap: 'wait',
+    catchesUpAfterPause: true
+  })
   await ok('DELETE /tubes/turns/schedules/report')
 })
 

@@ -107,11 +107,9 @@ export function schedules (check: Check): void {
 
   check('a name belongs to its topic', async (t, storage, subject) => {
     const [name, timing] = [`daily|${crypto.randomUUID()}`, await hourly(subject, { overlap: 'allow' })]
-    const warnings = t.capture(process, 'emitWarning')
     for (const topic of ['a', 'b', 'c', 'b']) {
       await storage.setSchedule(scheduleOf(name, timing, { topic, ...bodyOf(topic) }))
     }
-    t.match(warnings(), [{ args: [/of "b" is new, and the one of "a" keeps running/, 'RingMQWarning'] }])
     const ambiguous = { code: 'INVALID_ARGUMENT', message: /the option topic/ }
     await t.rejects(storage.deleteSchedule(name), ambiguous)
     await t.rejects(storage.findSchedule(name), ambiguous)

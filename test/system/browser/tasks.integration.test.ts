@@ -163,7 +163,13 @@ const tasks: Record<string, Task> = {
     t.equal(await tab.action.getByLabel('Body').inputValue(), 'all\n')
     await tab.fill({ Cron: '0 8 29 2 *', 'Type the name to confirm': '<b>leap' })
     await tab.submit('Replace')
-    const timing = { cron: '0 8 29 2 *', timeZone: 'Asia/Tokyo', windowMs: 60_000, overlap: 'skip' }
+    const timing = {
+      cron: '0 8 29 2 *',
+      timeZone: 'Asia/Tokyo',
+      windowMs: 60_000,
+      overlap: 'wait',
+      isDefaultOverlap: true
+    }
     t.has(await queue.listSchedules(), [{ name: '<b>leap', topic: 'reports', timing }])
     await tab.control('Pause').click()
     await tab.submit('Pause schedule')

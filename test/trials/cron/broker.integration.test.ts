@@ -117,7 +117,7 @@ const ofJobs = (timing: JobScheduleTiming): ReturnType<typeof timingOf> => timin
 
 t.test('a tick puts no job while the last one is unfinished, unless it is buried or may overlap', async t => {
   await midnight()
-  await jobs.schedules.set('sweep', { ...job, key: 'anna' }, ofJobs({ every: '1m' }))
+  await jobs.schedules.set('sweep', { ...job, key: 'anna' }, ofJobs({ every: '1m', overlap: 'skip' }))
   const afterTick = async (): Promise<number[]> => {
     await broker.clock.advance('1m')
     return [(await jobs.tubes('cleanup'))[0]!.ready, (await jobs.schedules.list())[0]!.droppedTicks]

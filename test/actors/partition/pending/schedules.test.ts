@@ -154,7 +154,7 @@ t.test('a new leader goes on with the backlog, and a clock that is set back is l
 
 t.test('a tick waits for the last run if it found no leader, but not if the clock has only jumped', async t => {
   const jobs = await setUpJobs()
-  const [{ nextTicks }] = (await jobs.call(set('sweep', { every: '1d' }, 'a'))).schedules
+  const [{ nextTicks }] = (await jobs.call(set('sweep', { every: '1d', overlap: 'skip' }, 'a'))).schedules
   const jumpTo = (ms: number): void => {
     jobs.cluster.aheadMs = ms - jobs.cluster.scheduler.clock.wallMs()
   }
