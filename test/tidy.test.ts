@@ -196,6 +196,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/base/logging/log-writer.ts',
     'src/config/home-path.ts',
     'src/config/script-mistakes.ts',
+    'src/jobs/sqlite/',
     'src/storage/disk/sync-permission.ts',
     'src/cli/'
   ],

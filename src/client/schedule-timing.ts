@@ -1,6 +1,12 @@
 /** The options that say when a schedule of messages or jobs runs, and their validation. */
 import { normalCron } from '../base/timing/cron.ts'
-import { defaultOverlap, defaultWindowMs, missedPolicies, overlapPolicies, type Timing } from '../protocol/domain/schedules/timing.ts'
+import {
+  defaultOverlap,
+  defaultWindowMs,
+  missedPolicies,
+  overlapPolicies,
+  type Timing
+} from '../protocol/domain/schedules/timing.ts'
 import { allowedDuration, type Duration, durationMs, requireKnownOptions, requireObject } from './arguments.ts'
 import { invalidArgument } from './errors/error.ts'
 

@@ -18,7 +18,16 @@ export const scheduleTiming = struct({
   overlap: string(),
   /** With `wait`, a pause drops runs all the same. It is ignored below feature level 19. */
   isDefaultOverlap: bool().tagged(0)
-}).or({ cron: '', timeZone: '', everyMs: 0, offsetMs: 0, windowMs: 0, missed: '', overlap: '', isDefaultOverlap: false })
+}).or({
+  cron: '',
+  timeZone: '',
+  everyMs: 0,
+  offsetMs: 0,
+  windowMs: 0,
+  missed: '',
+  overlap: '',
+  isDefaultOverlap: false
+})
 
 export const scheduleActions = ['show', 'find', 'pause', 'resume', 'trigger'] as const
 

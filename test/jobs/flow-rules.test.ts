@@ -5,7 +5,9 @@ import { DatabaseSync } from 'node:sqlite'
 import t, { type Test } from 'tap'
 import { MemoryStorage } from '../../src/jobs/memory/storage.ts'
 import { SQLiteStorage } from '../../src/jobs/sqlite/storage.ts'
+import { finishedJobBytes } from '../../src/jobs/storage/flow-rules.ts'
 import type { JobStorage, Outcome } from '../../src/jobs/storage/storage.ts'
+import { recordStates } from '../../src/protocol/domain/record-states.ts'
 import fc from '../support/properties.ts'
 import { deleted, end, type FullStorage, hourMs, kicked, resultOf, take } from './features/kit.ts'
 import { claim, newJob } from './kit.ts'
@@ -59,7 +61,7 @@ t.test('no parent is claimed early, no flow is stuck, and nothing is left over',
           const children = await both(storage => storage.children(id))
           assert.equal(children.length, flow.filter(({ parent }) => parent === id - firstId).length)
           const allowed = policy === 'fail' ? ['done'] : ['done', 'failed', 'cancelled']
-          for (const child of children) assert(allowed.includes(child.state) && !await storages[0]!.find(child.id))
+          for (const child of children) assert(allowed.includes(child.state))
         }
         return ids
       }
@@ -69,6 +71,11 @@ t.test('no parent is claimed early, no flow is stuck, and nothing is left over',
         else if (kind === 'advance') clock.advance(60_001)
         else await both(storage => storage.finish(job, kind === 'move' ? undefined : tokens.get(job.id) ?? '', outcome))
         await both(storage => Promise.all([storage.counts(), ...jobs.map(({ id }) => storage.status(id))]))
+        const key = index % 2 === 0 ? 'anna' : undefined
+        const state = recordStates[index % (recordStates.length + 1)]
+        await both(storage =>
+          Promise.all([storage.counts('a', key), storage.search('a', { key, state, withFinished: true })])
+        )
       }
       for (let round = 0; (await both(storage => storage.counts())).size > 0; round++) {
         assert(round <= flow.length, 'each round finishes a job')
@@ -114,6 +121,33 @@ for (const name of ['memory', 'SQLite']) {
     t.equal(statuses.filter(({ result }) => result !== undefined).length, 211)
   })
 
+  t.test(`a key is evicted only when no result is left, and the oldest first: ${name}`, async t => {
+    const storage = await open(t)
+    const keptMax = 400_000 / 4 / finishedJobBytes
+    const complete = async (first: number, count: number, result: string): Promise<void> => {
+      const uniqueIds = Array.from({ length: count }, (_, index) => `key-${first + index}`)
+      await storage.put(uniqueIds.map(uniqueId => newJob('a', { uniqueId, keepMs: hourMs })))
+      await Promise.all((await take(storage, 'a', count)).map(async job => await end(storage, job, resultOf(result))))
+    }
+    await complete(1, 1, '')
+    await complete(2, 20, 'x'.repeat(10_000))
+    await complete(22, keptMax - 21, '')
+    t.strictSame(
+      [await storage.status(1), await storage.status(21)],
+      [{ state: 'done' }, { state: 'done', isResultDropped: true }]
+    )
+    await complete(keptMax + 1, 1, '')
+    t.strictSame([await storage.findId('a', 'key-1'), await storage.findId('a', 'key-2')], [undefined, 2])
+  })
+
+  t.test(`a debounced job keeps its own turn and that of its fairness key: ${name}`, async t => {
+    const storage = await open(t)
+    const [revision, ofAnna] = [newJob('a', { key: 'anna', debounceId: 'document' }), newJob('a', { key: 'anna' })]
+    await storage.put([revision, newJob('a', { key: 'ben' }), revision, ofAnna, revision])
+    t.strictSame((await storage.first('a', 'ready', 2)).map(({ id }) => id), [5, 2])
+    t.strictSame((await take(storage, 'a', 9)).map(({ id }) => id), [5, 2, 4])
+  })
+
   t.test(`results beyond the budget evict the oldest, but never a child's: ${name}`, async t => {
     const storage = await open(t)
     const completeAll = async (): Promise<void> => {
@@ -121,8 +155,8 @@ for (const name of ['memory', 'SQLite']) {
     }
     const ids = await storage.put([2, 1, 3].map(hours => newJob('a', { keepMs: hours * hourMs })))
     await completeAll()
-    const states = await Promise.all(ids.map(async id => (await storage.status(id)).state))
-    t.strictSame(states, ['unknown', 'done', 'done'])
+    const statuses = await Promise.all(ids.map(async id => await storage.status(id)))
+    t.strictSame(statuses.map(status => status.result?.length ?? status.isResultDropped), [true, 40_000, 40_000])
     const root = await storage.putFlow([...[1, 2, 3].map(() => ({ ...newJob('a'), parent: 3 })), newJob('b')], 'fail')
     await completeAll()
     const children = await storage.children(root)

@@ -1,13 +1,12 @@
 import { DatabaseSync } from 'node:sqlite'
 import { join } from 'node:path'
-import t, { type Test } from 'tap'
+import t from 'tap'
 import { timingOf } from '../../src/client/schedule-timing.ts'
 import { SQLiteStorage } from '../../src/jobs/sqlite/storage.ts'
 import { besideRelease } from './beside-release.ts'
-import { conformance } from './conformance.ts'
-import { allFeatures, featureConformance } from './features/conformance.ts'
-import { end, type FeatureSubject, hourMs, resultOf, take } from './features/kit.ts'
+import { end, hourMs, resultOf, take } from './features/kit.ts'
 import { newJob } from './kit.ts'
+import { sqliteConformance } from './sqlite-conformance.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
 /** The tables of the first build, with one job. */
@@ -24,24 +23,7 @@ const firstSchema = `
   INSERT INTO bodies VALUES (1, x'00');
   PRAGMA user_version = 1`
 
-async function start (t: Test): Promise<FeatureSubject> {
-  const clock = new VirtualClock()
-  const path = join(t.testdir(), 'jobs.db')
-  return {
-    connect: async () => {
-      const storage = new SQLiteStorage({ path, clock, flush: 'os' })
-      await storage.open()
-      return storage
-    },
-    advance: async ms => clock.advance(ms),
-    putBack: async ms => clock.putBack(ms),
-    isPersistent: true,
-    wallMs: () => clock.wallMs()
-  }
-}
-
-conformance(t, start, 20)
-featureConformance(t, start, allFeatures)
+sqliteConformance(t)
 
 t.test('a shared file', async t => {
   const path = join(t.testdir(), 'jobs.db')
@@ -143,7 +125,7 @@ t.test('the file stays usable for the program that has its own data in it', asyn
     const own = new DatabaseSync(path)
     own.exec(`CREATE TABLE ${table} (name TEXT); INSERT INTO ${table} VALUES ('own'); PRAGMA user_version = ${version}`)
     for (const id of [1, 2]) {
-      const storage = new SQLiteStorage({ path, flush: 'os' })
+      const storage = new SQLiteStorage({ path, driver: DatabaseSync, flush: 'os' })
       await storage.open()
       await storage.put([newJob('a', { uniqueId: String(id) })])
       t.match(await storage.claim(['a'], 1, 'token'), [{ id, body: Buffer.from('of a') }])

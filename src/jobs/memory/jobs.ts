@@ -7,14 +7,14 @@ import {
   cancel,
   childCounts,
   type Counter,
-  debounce,
   type Ending,
   finishedJobBytes,
   isFinished,
   type JobNode,
   type JobNodes,
   type Move,
-  type NodeState
+  type NodeState,
+  predecessorsOf
 } from '../storage/flow-rules.ts'
 import { KeyRates } from '../storage/key-rates.ts'
 import { MemoryKeyUsages } from './key-usages.ts'
@@ -35,8 +35,10 @@ const idempotencyKeyBytes = 100
 const extrasBytes = finishedJobBytes - recordBytes
 /** The memory counted for a job's fairness key. In the worst case, each job needs its own per-key queue. */
 const keyBytes = 300
+/** The same for the key's list and counts. */
+const keyListBytes = 300
 
-const noExtras: Readonly<Extras> = {
+export const noExtras: Readonly<Extras> = {
   key: '',
   keepMs: 0,
   parent: 0,
@@ -47,7 +49,6 @@ const noExtras: Readonly<Extras> = {
   lastError: '',
   stack: '',
   debounceId: '',
-  wasDebounced: false,
   holdsKey: false,
   holdEnd: undefined,
   trace: '',
@@ -56,7 +57,8 @@ const noExtras: Readonly<Extras> = {
   progress: undefined,
   isResultDropped: false,
   isRun: false,
-  age: undefined
+  age: undefined,
+  resultAge: undefined
 }
 
 export class MemoryJobs implements JobNodes<MemoryNode> {
@@ -71,6 +73,8 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   /** The finished jobs whose results no parent needs. This heap orders them by expiry, and the next one by age. */
   readonly #expiring = new Heap<JobRecord>()
   readonly #byAge = new Heap<HeapItem>()
+  /** Those of them that have a result, by age. */
+  readonly #results = new Heap<HeapItem>()
   /** The buried jobs with `keepFailedMs`, by expiry. */
   readonly #failures = new Heap<HeapItem>()
   readonly #holdEnds = new Heap<HeapItem>()
@@ -83,11 +87,6 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   constructor (bytesMax: number, clock: Clock) {
     this.bytesMax = bytesMax
     this.#clock = clock
-  }
-
-  /** Yields a topic's jobs whose ids are above `afterId`, in ascending order. */
-  *recordsOf (topic: MemoryTopic | undefined, afterId: number): Generator<JobRecord> {
-    for (const record of this.#records.values()) if (record.id > afterId && record.topic === topic) yield record
   }
 
   record (id: number): JobRecord | undefined {
@@ -116,7 +115,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
 
   insert (job: NewJob, relatives?: Relatives): JobRecord {
     const { topic: name, body, priority, delayMs, ttrMs, uniqueId } = job
-    const { isBlocked: hasPredecessor, holdMs } = debounce(this, job)
+    const { isBlocked: hasPredecessor, holdMs, turn, replaced } = predecessorsOf(this, job)
     const isBlocked = hasPredecessor || (relatives !== undefined && relatives.unfinishedChildren > 0)
     let topic = this.topics.get(name)
     if (topic === undefined) this.topics.set(name, topic = new MemoryTopic(name, this.#keyUsages))
@@ -133,15 +132,17 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
       token: undefined,
       state: 'ready',
       rank: 0,
+      subrank: turn ?? this.#lastId,
       place: 0,
       extras: relatives !== undefined || hasExtras(job) ? newExtras(job, relatives) : undefined
     }
     this.#records.set(record.id, record)
     this.#bytes += bytesOfRecord(record)
-    topic.recordCount++
+    topic.enlist(record)
     if (uniqueId !== undefined) topic.byIdempotencyKey.set(uniqueId, record)
     this.#enter(record, isBlocked ? 'blocked' : delayMs > 0 ? 'delayed' : 'ready', delayMs)
     if (holdMs > 0) this.hold(record.id, holdMs)
+    for (const earlier of replaced) cancel(this, earlier)
     return record
   }
 
@@ -197,15 +198,17 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     const { topic } = record
     topic.remove(record)
     this.#records.delete(record.id)
+    topic.delist(record, this.#records)
     if (record.extras !== undefined) this.#setStack(record.extras)
     if (record.extras?.expiry !== undefined) this.#failures.remove(record.extras.expiry)
     if (record.extras?.holdEnd !== undefined) this.#holdEnds.remove(record.extras.holdEnd)
     this.#bytes -= bytesOfRecord(record)
     freeIdempotencyKey(record)
-    if (--topic.recordCount === 0) this.topics.delete(topic.name)
+    if (topic.ids.size === 0) this.topics.delete(topic.name)
     if (record.extras?.age === undefined) return
     this.#expiring.remove(record)
     this.#byAge.remove(record.extras.age)
+    if (record.extras.resultAge !== undefined) this.#results.remove(record.extras.resultAge)
     this.#countFinished(-1, -record.body.length)
   }
 
@@ -244,6 +247,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
       policy,
       lastError,
       debounceId,
+      turn: record.subrank,
       unfinishedChildren,
       buriedDescendants
     }
@@ -251,6 +255,10 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
 
   childIds ({ record }: MemoryNode): readonly number[] {
     return record.extras?.children ?? []
+  }
+
+  body ({ record }: MemoryNode): Buffer {
+    return record.body
   }
 
   debounced ({ topic, debounceId }: Pick<JobNode, 'topic' | 'debounceId'>): MemoryNode[] {
@@ -290,6 +298,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     if (record.extras!.age !== undefined) return
     record.extras!.age = { id: record.id, rank: record.rank - keepMs, place: 0 }
     this.#byAge.add(record.extras!.age)
+    if (record.body.length > 0) this.#results.add(record.extras!.resultAge = { ...record.extras!.age })
     this.#expiring.add(record)
     this.#countFinished(1, 0)
   }
@@ -335,11 +344,21 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     return this.#finished
   }
 
-  evict (): boolean {
+  evict (helps: boolean): boolean {
     const { first } = this.#expiring
     if (first === undefined) return false
-    this.delete(this.#hasExpired(first) ? first : this.#records.get(this.#byAge.first!.id)!)
+    if (this.#hasExpired(first)) this.delete(first)
+    else if (helps && this.#results.count > 0) this.#dropResult(this.#records.get(this.#results.first!.id)!)
+    else this.delete(this.#records.get(this.#byAge.first!.id)!)
     return true
+  }
+
+  #dropResult (record: JobRecord): void {
+    this.#results.remove(record.extras!.resultAge!)
+    this.#bytes -= record.body.length
+    this.#countFinished(0, -record.body.length)
+    record.body = Buffer.alloc(0)
+    Object.assign(record.extras!, { resultAge: undefined, isResultDropped: true })
   }
 
   #hasExpired (record: JobRecord): boolean {
@@ -391,11 +410,9 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     if (extras.expiry !== undefined) this.#failures.remove(extras.expiry)
     extras.expiry = expires ? { id, rank: this.#clock.monotonicMs() + extras.keepFailedMs, place: 0 } : undefined
     if (extras.expiry !== undefined) this.#failures.add(extras.expiry)
-    if (state !== 'buried' && !isFinished(state)) return
-    this.#bytes -= bytesOfKey(extras.debounceId) + (state === 'buried' ? 0 : extras.trace.length)
-    extras.wasDebounced ||= extras.debounceId !== ''
-    extras.debounceId = ''
-    if (state !== 'buried') extras.trace = ''
+    if (!isFinished(state)) return
+    this.#bytes -= bytesOfKey(extras.debounceId) + extras.trace.length
+    extras.debounceId = extras.trace = ''
   }
 }
 
@@ -421,7 +438,7 @@ function newExtras (options: Options, relatives: Relatives | undefined): Extras 
 const bytesOfKey = (key = ''): number => key === '' ? 0 : keyBytes + key.length
 
 const bytesOfExtras = ({ key, debounceId, trace = '' }: Options): number =>
-  extrasBytes + bytesOfKey(key) + bytesOfKey(debounceId) + trace.length
+  extrasBytes + (key ? keyListBytes + bytesOfKey(key) : 0) + bytesOfKey(debounceId) + trace.length
 
 const bytesOfRecord = (record: JobRecord): number =>
   plainBytes(record) + (record.extras === undefined ? 0 : bytesOfExtras(record.extras) + record.extras.lastError.length)

@@ -22,9 +22,10 @@ import {
   unlimited,
   withLimits
 } from '../storage/fair-claim.ts'
-import { cancel, childrenOf, isFinished, type Move, settle, statusOf, withOptions } from '../storage/flow-rules.ts'
+import { cancel, checkKeys, childrenOf, inTopic, type Move, settle, statusOf } from '../storage/flow-rules.ts'
+import { passedJobsMax, searchedStates, storedRecord, withOptions } from '../storage/local-records.ts'
 import { searchStep } from '../storage/search-step.ts'
-import { bytesOf, MemoryJobs } from './jobs.ts'
+import { bytesOf, MemoryJobs, noExtras } from './jobs.ts'
 import { LocalSchedules } from '../schedules/local-schedules.ts'
 import { MemorySchedules } from './schedules.ts'
 import type { MemoryTopic, JobRecord } from './topic.ts'
@@ -37,8 +38,8 @@ import {
   type NewJob,
   type Outcome,
   type JobInfo,
-  seenState,
   type StoredJob,
+  type StoredRecord,
   sweepJobsMax
 } from '../storage/storage.ts'
 import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage/storage-control.ts'
@@ -97,6 +98,7 @@ export class MemoryStorage implements JobStorage {
 
   async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
     this.#checkCapacity(jobs.reduce((sum, job) => sum + bytesOf(job), 0))
+    checkKeys(this.#jobs, jobs)
     return jobs.map(job => {
       const known = this.#jobs.findUnique(job)
       return { id: known ?? this.#jobs.insert(job).id, isNew: known === undefined }
@@ -166,26 +168,33 @@ export class MemoryStorage implements JobStorage {
     return Math.max(0, waitMs)
   }
 
-  async find (id: number): Promise<JobInfo | undefined> {
+  async find (id: number): Promise<StoredRecord | undefined> {
     this.#jobs.removeExpired()
     const record = this.#jobs.record(id)
-    return record === undefined || isFinished(record.state) ? undefined : this.#seen(record, record.state)
+    return record && this.#seen(record)
   }
 
   async first (name: string, state: JobState, count: number): Promise<JobInfo[]> {
-    return this.#jobs.topics.get(name)?.first(state, count).map(record => this.#seen(record, state)) ?? []
+    return this.#jobs.topics.get(name)?.first(state, count).map(record => this.#seen(record) as JobInfo) ?? []
   }
 
-  async counts (name?: string): Promise<Map<string, JobCounts>> {
+  async counts (name?: string, key?: string): Promise<Map<string, JobCounts>> {
     const { topics } = this.#jobs
     const chosen = name === undefined ? [...topics.values()] : [topics.get(name)].filter(topic => topic !== undefined)
-    const counts = chosen.map(({ name, counts }) => [name, counts] as const)
+    const counts = chosen.map(topic => [topic.name, topic.counts(key)] as const)
     return new Map(counts.filter(([, counts]) => Object.values(counts).some(count => count > 0)))
   }
 
-  async status (id: number): Promise<StoredStatus> {
+  async status (id: number, _waiting?: AbortSignal, topic?: string): Promise<StoredStatus> {
     this.#jobs.removeExpired()
-    return statusOf(this.#jobs, this.#jobs.node(id))
+    return statusOf(this.#jobs, inTopic(this.#jobs.node(id), topic))
+  }
+
+  async forget ({ id, topic }: JobKey): Promise<boolean> {
+    const record = this.#jobs.record(id)
+    if (record?.extras?.age === undefined || record.topic.name !== topic) return false
+    this.#jobs.delete(record)
+    return true
   }
 
   async putFlow (jobs: readonly NewFlowJob[], policy: ChildFailurePolicy): Promise<number> {
@@ -194,6 +203,7 @@ export class MemoryStorage implements JobStorage {
 
   async addFlow (jobs: readonly NewFlowJob[], policy: ChildFailurePolicy): Promise<AddedJob> {
     this.#checkCapacity(jobs.reduce((sum, job) => sum + bytesOf(job, true), 0))
+    checkKeys(this.#jobs, jobs)
     const known = this.#jobs.findUnique(jobs.at(-1)!)
     return { id: known ?? this.#jobs.insertFlow(jobs, policy), isNew: known === undefined }
   }
@@ -221,19 +231,16 @@ export class MemoryStorage implements JobStorage {
     return this.#paused.has(topic)
   }
 
-  async failed (topic: string, count: number): Promise<JobInfo[]> {
-    return Array.from(
-      this.#jobs.topics.get(topic)?.failed.values().take(count) ?? [],
-      record => this.#seen(record, 'blocked')
-    )
-  }
-
   async search (topic: string, search: JobSearch): Promise<SearchPage> {
-    const records = this.#jobs.recordsOf(this.#jobs.topics.get(topic), Number(search.cursor ?? 0))
-    return searchStep(
-      records.flatMap(record => isFinished(record.state) ? [] : [this.#seen(record, record.state)]),
-      search
-    )
+    this.#jobs.removeExpired()
+    const { state, key, cursor = 0 } = search
+    const states = searchedStates(search)
+    const ids = this.#jobs.topics.get(topic)?.candidates(state, key, Number(cursor)) ?? []
+    const jobs = ids.values().flatMap(id => {
+      const record = this.#jobs.record(id)
+      return record !== undefined && states.includes(record.state) ? [this.#seen(record)] : []
+    })
+    return { ...ids.length === passedJobsMax && { cursor: String(ids.at(-1)) }, ...searchStep(jobs, search) }
   }
 
   async setLimits (topic: string, limits: StoredLimits): Promise<void> {
@@ -354,25 +361,18 @@ export class MemoryStorage implements JobStorage {
     return record.token === token && (token === undefined || record.rank > this.#clock.monotonicMs())
   }
 
-  #seen (record: JobRecord, state: JobState | 'blocked'): JobInfo {
-    const isTimed = state === 'delayed' || state === 'reserved'
-    const { lastError = '', stack = '', parent = 0, wasDebounced } = record.extras ?? {}
-    return {
-      ...stored(record, this.#jobs),
-      ...seenState(state),
-      remainingMs: isTimed ? Math.max(0, record.rank - this.#clock.monotonicMs()) : 0,
-      ...lastError !== '' && { lastError },
-      ...stack !== '' && { stack },
-      ...state === 'buried' && wasDebounced && { wasDebounced },
-      ...parent !== 0 && { parent }
-    }
+  #seen (record: JobRecord): StoredRecord {
+    const { state, rank, extras = noExtras } = record
+    const details = { ...extras, state, leftMs: rank - this.#clock.monotonicMs() }
+    return storedRecord(stored(record, this.#jobs), details, this.#clock.wallMs())
   }
 }
 recogniseCopies(MemoryStorage, 'MemoryStorage')
 
 function stored (record: JobRecord, jobs: MemoryJobs): StoredJob {
-  const { id, topic, body, priority, ttrMs, attempts, crashes, postponements, extras } = record
+  const { id, topic, body, priority, ttrMs, attempts, crashes, postponements, uniqueId, extras } = record
   const job = { id, topic: topic.name, body: Buffer.from(body), priority, ttrMs, attempts, crashes }
   if (postponements > 0) Object.assign(job, { postponements })
+  if (uniqueId !== undefined && record.state !== 'cancelled') Object.assign(job, { idempotencyKey: uniqueId })
   return extras === undefined ? job : withOptions(job, extras, jobs.runKeyOf(record))
 }

@@ -2,9 +2,11 @@
 import { ChurnMap } from '../../base/collections/churn-map.ts'
 import { Heap, type HeapItem, isBefore } from '../../base/collections/heap.ts'
 import type { Lane } from '../storage/fair-claim.ts'
-import type { JobNode, NodeState } from '../storage/flow-rules.ts'
+import { isFinished, type JobNode, type NodeState } from '../storage/flow-rules.ts'
 import type { KeyUsages } from '../storage/key-rates.ts'
+import { passedJobsMax } from '../storage/local-records.ts'
 import type { JobCounts, JobState } from '../storage/storage.ts'
+import { IdList } from './id-list.ts'
 
 /** The fields that only some jobs have. In them, 0 and the empty text mean none. */
 export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {
@@ -15,7 +17,6 @@ export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {
   lastError: string
   stack: string
   debounceId: string
-  wasDebounced: boolean
   /** Whether the job holds its fairness key while it is delayed. */
   holdsKey: boolean
   /** Set if an inherited hold ends before the delay, at this heap item's `rank`. */
@@ -30,6 +31,8 @@ export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {
   isRun: boolean
   /** The job's place in the heap that evicts finished jobs, oldest first. Set once no parent needs the job. */
   age: HeapItem | undefined
+  /** The same for the heap that evicts results. Set while such a job has one. */
+  resultAge: HeapItem | undefined
 }
 
 export interface JobRecord {
@@ -51,6 +54,8 @@ export interface JobRecord {
    * reservation, or of the time for which the result is kept.
    */
   rank: number
+  /** The job's {@link JobNode.turn}. */
+  readonly subrank: number
   place: number
   extras: Extras | undefined
 }
@@ -76,6 +81,14 @@ interface Keys {
   keylessTurn: number
 }
 
+const noCounts = { delayed: 0, ready: 0, reserved: 0, buried: 0, blocked: 0, failed: 0 }
+
+/** All jobs of one fairness key. Its `failed` counts the blocked jobs that have a buried descendant. */
+interface KeyJobs {
+  readonly ids: IdList
+  readonly counts: Record<keyof JobCounts, number>
+}
+
 export class MemoryTopic {
   readonly name: string
   /** The jobs by state. Ready jobs with a fairness key are kept in the per-key queues of `#keys` instead. */
@@ -86,13 +99,15 @@ export class MemoryTopic {
     buried: new Heap()
   }
   readonly byIdempotencyKey = new Map<string, JobRecord>()
-  /** For each debounce id, at most one reserved job and one that waits. */
+  /** For each debounce id, at most one reserved job and one other. */
   readonly byDebounceId = new Map<string, JobRecord[]>()
-  /** The blocked jobs that have a buried descendant. */
-  readonly failed = new Set<JobRecord>()
-  /** The number of jobs, including finished ones. */
-  recordCount = 0
+  /** All jobs, including finished ones. */
+  readonly ids = new IdList()
+  readonly #byKey = new ChurnMap<string, KeyJobs>()
+  /** The jobs in the states that have no heap. `failed` includes the blocked jobs that have a buried descendant. */
+  readonly #sets: Partial<Record<NodeState, ChurnMap<number, JobRecord>>> = {}
   #blocked = 0
+  #failed = 0
   #keys: Keys | undefined
   /** The number of delayed jobs that hold each fairness key. */
   #holds: Map<string, number> | undefined
@@ -108,7 +123,11 @@ export class MemoryTopic {
     return this.#keys !== undefined && this.#keys.order.count > 0
   }
 
-  get counts (): JobCounts {
+  counts (key: string | undefined): JobCounts {
+    if (key !== undefined) {
+      const { blocked, failed, ...counts } = this.#byKey.get(key)?.counts ?? noCounts
+      return { ...counts, ...blocked > 0 && { blocked }, ...failed > 0 && { failed } }
+    }
     const { delayed, ready, reserved, buried } = this.heaps
     return {
       delayed: delayed.count,
@@ -116,8 +135,41 @@ export class MemoryTopic {
       reserved: reserved.count,
       buried: buried.count,
       ...this.#blocked > 0 && { blocked: this.#blocked },
-      ...this.failed.size > 0 && { failed: this.failed.size }
+      ...this.#failed > 0 && { failed: this.#failed }
     }
+  }
+
+  /** Adds a new job to the lists, before {@link add}. */
+  enlist ({ id, extras }: JobRecord): void {
+    this.ids.add(id)
+    if (extras === undefined || extras.key === '') return
+    let ofKey = this.#byKey.get(extras.key)
+    if (ofKey === undefined) this.#byKey.set(extras.key, ofKey = { ids: new IdList(), counts: { ...noCounts } })
+    ofKey.ids.add(id)
+  }
+
+  /** Takes a job off the lists, after {@link remove}. `records` has the jobs that stay. */
+  delist ({ extras }: JobRecord, records: ReadonlyMap<number, JobRecord>): void {
+    this.ids.removeOne(records)
+    if (extras === undefined || extras.key === '') return
+    const { ids } = this.#byKey.get(extras.key)!
+    ids.removeOne(records)
+    if (ids.size === 0) this.#byKey.delete(extras.key)
+  }
+
+  /** Returns the ids above `afterId` at which a search looks next, in ascending order. They are all if they are few. */
+  candidates (state: NodeState | undefined, key: string | undefined, afterId: number): number[] {
+    const list = key === undefined ? this.ids : this.#byKey.get(key)?.ids
+    const count = state === undefined
+      ? Infinity
+      : this.#sets[state]?.size ?? this.counts(undefined)[state as JobState] ?? 0
+    if (list === undefined || count >= Math.min(list.size, passedJobsMax)) {
+      return list?.after(afterId, passedJobsMax) ?? []
+    }
+    const records = state! in this.heaps
+      ? this.first(state as JobState, count)
+      : [...this.#sets[state!]?.values() ?? []]
+    return records.map(({ id }) => id).filter(id => id > afterId).sort((a, b) => a - b)
   }
 
   /** Indexes a job by its state. Before changing a job's state, rank or counters, {@link remove} it; then re-add it. */
@@ -181,15 +233,19 @@ export class MemoryTopic {
 
   #place (record: JobRecord, { key, buriedDescendants, debounceId, holdsKey }: Extras, change: 1 | -1): void {
     if (debounceId !== '') this.#placeDebounced(record, debounceId, change)
+    const counts = key === '' ? undefined : this.#byKey.get(key)!.counts
+    if (counts !== undefined && !isFinished(record.state)) counts[record.state] += change
     switch (record.state) {
       case 'done':
       case 'failed':
       case 'cancelled':
-        return
+        return this.#placeInSet(record, record.state, change)
       case 'blocked':
         this.#blocked += change
-        if (buriedDescendants > 0) this.failed[change === 1 ? 'add' : 'delete'](record)
-        return
+        if (buriedDescendants === 0) return this.#placeInSet(record, 'blocked', change)
+        this.#failed += change
+        if (counts !== undefined) counts.failed += change
+        return this.#placeInSet(record, 'failed', change)
       case 'ready':
         if (key !== '') return this.#placeInLane(record, key, change)
         break
@@ -205,6 +261,12 @@ export class MemoryTopic {
     }
     if (change === 1) this.heaps[record.state].add(record)
     else this.heaps[record.state].remove(record)
+  }
+
+  #placeInSet (record: JobRecord, state: NodeState, change: 1 | -1): void {
+    const set = this.#sets[state] ??= new ChurnMap()
+    if (change === 1) set.set(record.id, record)
+    else set.delete(record.id)
   }
 
   #placeDebounced (record: JobRecord, debounceId: string, change: 1 | -1): void {

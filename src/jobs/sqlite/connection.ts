@@ -17,7 +17,6 @@ export type SQLValue = string | number | Uint8Array | null
 export interface Statement {
   get(...values: SQLValue[]): unknown
   all(...values: SQLValue[]): unknown[]
-  iterate(...values: SQLValue[]): Iterable<unknown>
   run(...values: SQLValue[]): { readonly changes: number | bigint, readonly lastInsertRowid: number | bigint }
   safeIntegers?(isOn: boolean): unknown
   setReadBigInts?(isOn: boolean): unknown

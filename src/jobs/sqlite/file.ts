@@ -136,13 +136,13 @@ export class SQLiteFile {
     }
   }
 
-  /** Returns a cached prepared statement. `{jobs}` and `{bodies}` in `sql` stand for this file's table names. */
+  /** Returns a cached prepared statement. `{jobs}` and the like in `sql` stand for this file's {@link Tables}. */
   statement (sql: string): Statement {
     const { database, statements } = this.#connection!
     let statement = statements.get(sql)
     if (statement === undefined) {
-      const { jobs, bodies } = this.#tables!
-      statements.set(sql, statement = prepare(database, sql.replaceAll('{jobs}', jobs).replaceAll('{bodies}', bodies)))
+      statement = prepare(database, sql.replace(/{(\w+)}/g, (_, name: keyof Tables) => this.#tables![name]))
+      statements.set(sql, statement)
     }
     return statement
   }
@@ -171,7 +171,9 @@ export class SQLiteFile {
     const sql = 'SELECT version, (SELECT max(rowid) FROM sqlite_schema) AS row FROM ringmq_schema'
     const { version, row } = this.get<{ version: number, row: number }>(sql)!
     checkVersion(version, this.path)
-    if (row !== this.#schemaRow && this.#settings.driver === undefined) checkUnshared(this.#connection!.database, this.path)
+    if (row !== this.#schemaRow && this.#settings.driver === undefined) {
+      checkUnshared(this.#connection!.database, this.path)
+    }
     this.#schemaRow = row
   }
 
@@ -207,7 +209,9 @@ export class SQLiteFile {
       throw rejection('transaction: it must be a connection of the class that SQLiteStorage was given as its driver')
     }
     const file = fileOf(database)
-    if (file === '' || file !== fileOf(own.database)) throw rejection(`transaction: it is no connection to ${this.path}`)
+    if (file === '' || file !== fileOf(own.database)) {
+      throw rejection(`transaction: it is no connection to ${this.path}`)
+    }
     const connection = { database, statements: new Map() }
     this.#joined.set(database, connection)
     return connection

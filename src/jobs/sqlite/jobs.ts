@@ -8,11 +8,14 @@
  */
 import { bufferOf } from '../../base/buffers.ts'
 import type { Clock } from '../../base/clock.ts'
+import { isBefore } from '../../base/collections/heap.ts'
 import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import { searchBounds } from '../../protocol/domain/job-search.ts'
 import { stacksBytesMax } from '../storage/bounds.ts'
-import { isFinished, type Move, type NodeState, withOptions } from '../storage/flow-rules.ts'
+import type { Move, NodeState } from '../storage/flow-rules.ts'
+import { passedJobsMax, searchedStates, storedRecord, withOptions } from '../storage/local-records.ts'
 import { searchStep } from '../storage/search-step.ts'
+import type { SQLValue } from './connection.ts'
 import { limit, type SQLiteFile } from './file.ts'
 import {
   type JobCounts,
@@ -20,8 +23,8 @@ import {
   type NewJob,
   type JobInfo,
   postponementsOf,
-  seenState,
   type StoredJob,
+  type StoredRecord,
   sweepJobsMax
 } from '../storage/storage.ts'
 import type { JobSearch, SearchPage } from '../storage/storage-control.ts'
@@ -43,38 +46,55 @@ interface Row {
   readonly parent: number | null
   readonly is_run: number | null
   readonly unique_id: string | null
+  readonly debounce_id: string | null
+  readonly last_error: string | null
 }
 
 interface SeenRow extends Row {
   readonly state: RowState
   readonly rank: number
-  readonly last_error: string | null
   readonly stack: string | null
-  readonly was_debounced: number | null
+  readonly progress: Uint8Array | null
+  readonly buried_descendants: number | null
+  readonly is_result_dropped: number | null
 }
 
-/** A ready job near the front of its queue. `rank` is its priority. */
 export interface Head {
   readonly id: number
   rank: number
 }
 
+/** A ready job near the front of its queue. `rank` is its priority, and `subrank` its turn. */
+export interface Ready extends Head {
+  readonly subrank: number
+}
+
 const hasDeadline = "state IN ('delayed', 'reserved')"
 const isUnfinished = "state IN ('delayed', 'ready', 'keyed', 'reserved', 'buried', 'blocked')"
-/** The most jobs that a search scans for one page of results. Jobs of other topics count too. */
-const passedJobsMax = 20_000
 const overdue = `SELECT id FROM {jobs} WHERE ${hasDeadline} AND rank <= ? ORDER BY rank ${limit}`
 const reserving = `
   UPDATE {jobs} SET state = 'reserved', rank = ? + ttr_ms, wait_ms = ttr_ms, attempts = attempts + 1, token = ?,
     progress = NULL, crashes = min(crashes, attempts) -- old files have kicked jobs that kept their crashes
   WHERE id = ? RETURNING id, topic, priority, attempts, crashes, postponements, ttr_ms, trace,
-    key, keep_ms, parent, is_run, unique_id`
-const burying = `
-  UPDATE {jobs} SET was_debounced = was_debounced OR debounce_id IS NOT NULL, debounce_id = NULL,
-    wait_ms = coalesce(? + keep_failed_ms, 0)
-  WHERE id = ?`
+    key, keep_ms, parent, is_run, unique_id, debounce_id, last_error`
+const keylessHeads = `
+  SELECT id, rank, id AS subrank FROM {jobs} WHERE topic = ? AND state = 'ready' ORDER BY rank, id ${limit}`
+const keyedHeads = `
+  SELECT id, rank, id AS subrank FROM {jobs} INDEXED BY ringmq_jobs_by_key
+  WHERE topic = ? AND key = ? AND state = 'keyed' ORDER BY rank, id ${limit}`
+/** The debounced jobs that have inherited a turn, which is earlier than their id. They have an index of their own. */
+const withTurn = `
+  SELECT id, rank, turn AS subrank FROM {jobs} INDEXED BY ringmq_jobs_by_turn
+  WHERE turn IS NOT NULL AND state IN ('ready', 'keyed') AND topic = ?`
+const headsByTurn = `${withTurn} AND key IS ? ORDER BY rank, turn ${limit}`
+const burying = 'UPDATE {jobs} SET wait_ms = coalesce(? + keep_failed_ms, 0) WHERE id = ?'
 
 const stateOf = (state: RowState): NodeState => state === 'keyed' ? 'ready' : state
+const rowStatesOf = (state: NodeState): RowState[] => state === 'ready' ? [state, 'keyed'] : [state]
+
+/** Returns the first of these jobs. If one is listed twice, the later entry counts. */
+const firstOf = (jobs: readonly Ready[], count: number): Ready[] =>
+  [...new Map(jobs.map(job => [job.id, job])).values()].sort((a, b) => isBefore(a, b) ? -1 : 1).slice(0, count)
 
 export class SQLiteJobs {
   /** The time of the current call. */
@@ -128,15 +148,17 @@ export class SQLiteJobs {
 
   /** Reserves jobs from topics that have neither fairness keys nor limits. */
   claim (topics: readonly string[], count: number, token: string): StoredJob[] {
-    const first = topics.flatMap(topic => this.heads(topic, count))
-    if (topics.length > 1) first.sort((a, b) => a.rank - b.rank || a.id - b.id)
-    return first.slice(0, count).map(({ id }) => this.reserve(id, token))
+    const first = topics.flatMap(topic => this.heads(topic, '', count))
+    return (topics.length > 1 ? firstOf(first, count) : first).map(({ id }) => this.reserve(id, token))
   }
 
-  /** Returns the next ready jobs that have no fairness key. */
-  heads (topic: string, count: number): Head[] {
-    const sql = `SELECT id, rank FROM {jobs} WHERE topic = ? AND state = 'ready' ORDER BY rank, id ${limit}`
-    return this.#file.all(sql, topic, count)
+  /** Returns the next ready jobs of a fairness key, or those without one for the empty key. */
+  heads (topic: string, key: string, count: number): Ready[] {
+    const byId = key === ''
+      ? this.#file.all<Ready>(keylessHeads, topic, count)
+      : this.#file.all<Ready>(keyedHeads, topic, key, count)
+    const byTurn = this.#file.all<Ready>(headsByTurn, topic, key || null, count)
+    return byTurn.length === 0 ? byId : firstOf([...byId, ...byTurn], count)
   }
 
   reserve (id: number, token: string): StoredJob {
@@ -220,41 +242,68 @@ export class SQLiteJobs {
     return next === null ? Infinity : Math.max(0, next - this.nowMs)
   }
 
-  find (id: number): JobInfo | undefined {
-    const row = this.#file.get<SeenRow>('SELECT * FROM {jobs} WHERE id = ?', id)
-    return row === undefined || isFinished(stateOf(row.state)) ? undefined : this.#seen(row)
+  find (id: number): StoredRecord | undefined {
+    const sql = 'SELECT * FROM {jobs} WHERE id = ? AND (is_expiring IS NULL OR rank > ?)'
+    const row = this.#file.get<SeenRow>(sql, id, this.nowMs)
+    return row && this.#seen(row)
   }
 
   first (topic: string, state: JobState, count: number): JobInfo[] {
-    const sql = `SELECT * FROM {jobs} WHERE topic = ? AND state = ? ORDER BY rank, id ${limit}`
-    const states = state === 'ready' ? [state, 'keyed'] : [state]
-    const rows = states.flatMap(state => this.#file.all<SeenRow>(sql, topic, state, count))
-    return rows.sort((a, b) => a.rank - b.rank || a.id - b.id).slice(0, count).map(row => this.#seen(row))
+    const sql = `SELECT id, rank, id AS subrank FROM {jobs} WHERE topic = ? AND state = ? ORDER BY rank, id ${limit}`
+    const rows = rowStatesOf(state).flatMap(state => this.#file.all<Ready>(sql, topic, state, count))
+    if (state === 'ready') rows.push(...this.#file.all<Ready>(`${withTurn} ORDER BY rank, turn ${limit}`, topic, count))
+    return firstOf(rows, count).map(({ id }) => this.find(id) as JobInfo)
   }
 
-  failed (topic: string, count: number): JobInfo[] {
-    const sql = `SELECT * FROM {jobs} WHERE topic = ? AND state = 'blocked' AND buried_descendants > 0 ${limit}`
-    return this.#file.all<SeenRow>(sql, topic, count).map(row => this.#seen(row))
-  }
-
-  /** Returns one page of a search. Scans in id order, because any other order could miss a job that changes state. */
+  /** Returns one page of a search. It goes by id, because any other order could miss a job that changes state. */
   search (topic: string, search: JobSearch): SearchPage {
-    const afterId = Number(search.cursor ?? 0)
-    const last = this.#file.get<Head>(
-      `SELECT id FROM {jobs} WHERE id > ? ORDER BY id LIMIT 1 OFFSET ${passedJobsMax}`,
-      afterId
+    const { key, cursor = 0 } = search
+    const afterId = Number(cursor)
+    const states = searchedStates(search).flatMap(rowStatesOf)
+    const inStates = `state IN ('${states.join("', '")}')`
+    const ifFailed = search.state === 'failed' ? "AND (state = 'failed' OR buried_descendants > 0)" : ''
+    const next = (rows: string, ...values: SQLValue[]): number[] =>
+      this.#file.all<Head>(
+        `SELECT id FROM {jobs} ${rows} ${ifFailed} AND id > ? ORDER BY id ${limit}`,
+        ...values,
+        afterId,
+        searchBounds.stepJobsMax
+      ).map(({ id }) => id)
+    const page = (ids: number[], lastId = ids[searchBounds.stepJobsMax - 1]): SearchPage => {
+      const jobs = ids.slice(0, searchBounds.stepJobsMax).values().map(id => this.find(id))
+      return {
+        ...lastId !== undefined && { cursor: String(lastId) },
+        ...searchStep(jobs.filter(job => job !== undefined), search)
+      }
+    }
+    if (key !== undefined) {
+      const rows = 'INDEXED BY ringmq_jobs_of_key WHERE topic = ? AND key = ? AND state = ?'
+      return page(states.flatMap(state => next(rows, topic, key, state)).sort((a, b) => a - b))
+    }
+    // An index by id would make every job dearer. So a few jobs are sorted, and many are picked out of the whole table.
+    const indexed = `INDEXED BY {inOrder} WHERE topic = ? AND ${inStates}`
+    const beyond = `LIMIT 1 OFFSET ${passedJobsMax}`
+    if (this.#file.get(`SELECT 1 FROM {jobs} ${indexed} ${beyond}`, topic) === undefined) {
+      return page(next(indexed, topic))
+    }
+    const lastId = this.#file.get<Head>(`SELECT id FROM {jobs} WHERE id > ? ORDER BY id ${beyond}`, afterId)?.id
+    const ids = next(
+      `NOT INDEXED WHERE topic = ? AND ${inStates} AND id <= ?`,
+      topic,
+      lastId ?? Number.MAX_SAFE_INTEGER
     )
-    const sql = `
-      SELECT * FROM {jobs} NOT INDEXED WHERE id > ? AND id <= ? AND topic = ? AND ${isUnfinished} ORDER BY id ${limit}`
-    const rows = this.#file.all<SeenRow>(sql, afterId, last?.id ?? Infinity, topic, searchBounds.stepJobsMax)
-    return { ...last && { cursor: String(last.id) }, ...searchStep(rows.values().map(row => this.#seen(row)), search) }
+    return page(ids, ids[searchBounds.stepJobsMax - 1] ?? lastId)
   }
 
-  counts (topic: string | undefined): Map<string, JobCounts> {
-    const [where, ...values] = topic === undefined ? ['TRUE'] : ['topic = ?', topic]
+  counts (topic: string | undefined, key: string | undefined): Map<string, JobCounts> {
+    const [where, ...values] = topic === undefined
+      ? ['WHERE TRUE']
+      : key === undefined
+      ? ['WHERE topic = ?', topic]
+      : ['INDEXED BY ringmq_jobs_of_key WHERE topic = ? AND key = ?', topic, key]
     const count = (rows: string, name = 'state'): Array<{ topic: string, name: RowState, count: number }> =>
       this.#file.all(
-        `SELECT topic, ${name} AS name, count(*) AS count FROM {jobs} WHERE ${where} AND ${rows} GROUP BY topic, state`,
+        `SELECT topic, ${name} AS name, count(*) AS count FROM {jobs} ${where} AND ${rows} GROUP BY topic, state`,
         ...values
       )
     const groups = count(isUnfinished)
@@ -274,9 +323,11 @@ export class SQLiteJobs {
     const { id, topic, priority, ttr_ms: ttrMs, attempts, crashes, key, keep_ms: keepMs, parent } = row
     const job = { id, topic, body: this.body(id), priority, ttrMs, attempts, crashes: Math.min(crashes, attempts) }
     if (row.postponements !== null) Object.assign(job, { postponements: row.postponements })
+    if (row.unique_id !== null) Object.assign(job, { idempotencyKey: row.unique_id })
     const runKey = this.#runKeyOf(row)
-    if ((key ?? keepMs ?? parent ?? runKey) === undefined) return job
-    return withOptions(job, { key: key ?? '', keepMs: keepMs ?? 0, parent: parent ?? 0 }, runKey)
+    if ((key ?? keepMs ?? parent ?? row.debounce_id ?? row.last_error ?? runKey) === undefined) return job
+    const texts = { key: key ?? '', debounceId: row.debounce_id ?? '', lastError: row.last_error ?? '' }
+    return withOptions(job, { ...texts, keepMs: keepMs ?? 0, parent: parent ?? 0 }, runKey)
   }
 
   /** Returns the idempotency key of the job or of its flow's root, if a schedule has put it. */
@@ -285,17 +336,15 @@ export class SQLiteJobs {
     return this.#runKeyOf(this.#file.get('SELECT parent, is_run, unique_id FROM {jobs} WHERE id = ?', row.parent))
   }
 
-  #seen (row: SeenRow): JobInfo {
-    const { last_error: lastError, stack, parent } = row
-    const isTimed = row.state === 'delayed' || row.state === 'reserved'
-    return {
-      ...this.#stored(row),
-      ...seenState(stateOf(row.state) as JobState | 'blocked'),
-      remainingMs: isTimed ? Math.max(0, row.rank - this.nowMs) : 0,
-      ...lastError !== null && { lastError },
-      ...stack !== null && { stack },
-      ...row.state === 'buried' && row.was_debounced === 1 && { wasDebounced: true },
-      ...parent !== null && { parent }
-    }
+  #seen (row: SeenRow): StoredRecord {
+    return storedRecord(this.#stored(row), {
+      state: stateOf(row.state),
+      keepMs: row.keep_ms ?? 0,
+      buriedDescendants: row.buried_descendants ?? 0,
+      stack: row.stack ?? '',
+      progress: row.progress === null ? undefined : bufferOf(row.progress),
+      isResultDropped: row.is_result_dropped === 1,
+      leftMs: row.rank - this.nowMs
+    }, this.nowMs)
   }
 }

@@ -20,8 +20,8 @@ import {
 } from '../storage/fair-claim.ts'
 import { KeyRates } from '../storage/key-rates.ts'
 import { SQLiteKeyUsages } from './key-usages.ts'
-import type { SQLiteFile } from './file.ts'
-import type { Head, SQLiteJobs } from './jobs.ts'
+import { limit, type SQLiteFile } from './file.ts'
+import type { Ready, SQLiteJobs } from './jobs.ts'
 import type { StoredJob } from '../storage/storage.ts'
 import type { StoredLimits } from '../storage/storage-features.ts'
 
@@ -79,12 +79,14 @@ export class SQLiteLimits {
     const views = topics.map((topic): FairTopic & { readonly limited: Limited } => {
       const limited = this.of(topic)
       const keyRate = keyRateOf(limited.limits)
+      const reserved = this.#reservedByKey(topic)
       return {
         limited,
         limits: limited.limits,
         tokens: tokensAt(limited, nowMs),
-        reserved: this.#reservedByKey(topic),
-        lanes: () => this.#lanes(topic),
+        reserved,
+        // A claim looks no further than at this many keys.
+        lanes: () => this.#lanes(topic, count + reserved.size),
         head: key => this.#head(topic, key),
         reserve: (id, key) => {
           claimed.push(this.#jobs.reserve(id, token))
@@ -149,15 +151,16 @@ export class SQLiteLimits {
     return this.#file.get("SELECT 1 FROM ringmq_lanes WHERE topic = ? AND key > '' LIMIT 1", topic) !== undefined
   }
 
-  *#lanes (topic: string): Generator<Lane> {
+  *#lanes (topic: string, count: number): Generator<Lane> {
     const keyless = this.#head(topic, '')
     if (keyless !== undefined) {
       const last = this.#file.get<Lane>("SELECT served FROM ringmq_lanes WHERE topic = ? AND key = ''", topic)
       yield { key: '', priority: keyless.rank, served: last?.served ?? 0 }
     }
     const sql = `
-      SELECT key, priority, served FROM ringmq_lanes WHERE topic = ? AND priority >= 0 ORDER BY priority, served`
-    yield* this.#file.statement(sql).iterate(topic) as Iterable<Lane>
+      SELECT key, priority, served FROM ringmq_lanes WHERE topic = ? AND priority >= 0
+      ORDER BY priority, served ${limit}`
+    yield* this.#file.all<Lane>(sql, topic, count)
   }
 
   /** Whether a fairness key is throttled or held. */
@@ -169,13 +172,8 @@ export class SQLiteLimits {
     return this.#file.get(sql, topic, key, topic, key || null) !== undefined
   }
 
-  #head (topic: string, key: string): Head | undefined {
-    if (this.#waits(topic, key)) return undefined
-    if (key === '') return this.#jobs.heads(topic, 1)[0]
-    const sql = `
-      SELECT id, rank FROM {jobs} INDEXED BY ringmq_jobs_by_key
-      WHERE topic = ? AND key = ? AND state = 'keyed' ORDER BY rank, id LIMIT 1`
-    return this.#file.get(sql, topic, key)
+  #head (topic: string, key: string): Ready | undefined {
+    return this.#waits(topic, key) ? undefined : this.#jobs.heads(topic, key, 1)[0]
   }
 
   /** Counts the reserved jobs per fairness key. Only running jobs are read, so recounting each time is cheap. */

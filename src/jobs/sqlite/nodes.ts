@@ -2,20 +2,21 @@
 import { bufferOf } from '../../base/buffers.ts'
 import {
   admitResult,
+  cancel,
   childCounts,
   type Counter,
-  debounce,
   type Ending,
   finishedJobBytes,
   type JobNode,
   type JobNodes,
   type Move,
+  predecessorsOf,
   settle
 } from '../storage/flow-rules.ts'
 import { limit, type SQLiteFile } from './file.ts'
 import type { Head, SQLiteJobs } from './jobs.ts'
 import type { SQLiteLimits } from './limits.ts'
-import { holdsKey, isUnstarted, type NewJob, type Outcome, sweepJobsMax } from '../storage/storage.ts'
+import { holdsKey, isUnstarted, type JobKey, type NewJob, type Outcome, sweepJobsMax } from '../storage/storage.ts'
 import type { ChildFailurePolicy, NewFlowJob, StoredStatus } from '../storage/storage-features.ts'
 
 export interface SQLiteNode extends JobNode {
@@ -36,7 +37,7 @@ interface Relatives {
 
 const selection = `
   SELECT id, topic, iif(state = 'keyed', 'ready', state) AS state, rank, wait_ms AS waitMs, attempts, token,
-    coalesce(last_error, '') AS lastError, coalesce(debounce_id, '') AS debounceId,
+    coalesce(last_error, '') AS lastError, coalesce(debounce_id, '') AS debounceId, coalesce(turn, id) AS turn,
     coalesce(key, '') AS key, coalesce(keep_ms, 0) AS keepMs, coalesce(parent, 0) AS parent,
     coalesce(policy, '') AS policy, coalesce(unfinished_children, 0) AS unfinishedChildren,
     coalesce(buried_descendants, 0) AS buriedDescendants, coalesce(is_result_dropped, 0) AS isResultDropped
@@ -70,16 +71,16 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
       return this.#jobs.insert(job)
     }
     const { topic, priority, delayMs, ttrMs, uniqueId = null, key = null, keepMs = null } = job
+    const { isBlocked: hasPredecessor, holdMs, turn = null, replaced } = predecessorsOf(this, job)
     const { id = null, parent = null, policy = null, children = 0 } = relatives ?? {}
-    const { isBlocked: hasPredecessor, holdMs } = debounce(this, job)
     const isBlocked = hasPredecessor || children > 0
-    const control = [job.debounceId ?? null, job.keepFailedMs ?? null, job.trace ?? null]
+    const control = [job.debounceId ?? null, job.keepFailedMs ?? null, job.trace ?? null, turn]
     const state = isBlocked ? 'blocked' : delayMs > 0 ? 'delayed' : key === null ? 'ready' : 'keyed'
     const rank = isBlocked || delayMs > 0 ? this.#jobs.nowMs + delayMs : priority
     const { lastInsertRowid } = this.#file.statement(`
       INSERT INTO {jobs} (id, topic, state, rank, priority, ttr_ms, wait_ms, unique_id, key, keep_ms, parent, policy,
-        unfinished_children, buried_descendants, debounce_id, keep_failed_ms, trace)
-      VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, ?, ?, ?)
+        unfinished_children, buried_descendants, debounce_id, keep_failed_ms, trace, turn)
+      VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, ?, ?, ?, ?)
     `).run(
       id,
       topic,
@@ -99,6 +100,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     this.#jobs.setBody(Number(lastInsertRowid), job.body)
     if (holdMs > 0) this.hold(Number(lastInsertRowid), holdMs)
     else if (state === 'keyed') this.#limits.updateLane(topic, key!)
+    for (const earlier of replaced) cancel(this, earlier)
     return Number(lastInsertRowid)
   }
 
@@ -131,6 +133,14 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     return expired.length === sweepJobsMax
   }
 
+  /** Removes a finished job that no flow needs. */
+  forget ({ id, topic }: JobKey): boolean {
+    const sql = 'SELECT 1 FROM {jobs} WHERE id = ? AND topic = ? AND is_expiring = 1 AND rank > ?'
+    if (this.#file.get(sql, id, topic, this.#jobs.nowMs) === undefined) return false
+    this.#removeFinished(id)
+    return true
+  }
+
   node (id: number): SQLiteNode | undefined {
     return this.#file.get(selection, id, this.#jobs.nowMs)
   }
@@ -139,10 +149,14 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     return this.#file.all<Head>('SELECT id FROM {jobs} WHERE parent = ? ORDER BY id', id).map(({ id }) => id)
   }
 
+  body ({ id }: SQLiteNode): Buffer {
+    return this.#jobs.body(id)
+  }
+
   debounced ({ topic, debounceId }: Pick<JobNode, 'topic' | 'debounceId'>): SQLiteNode[] {
     const sql = `
       SELECT id FROM {jobs} INDEXED BY ringmq_jobs_debounced
-      WHERE state IN ('delayed', 'ready', 'keyed', 'reserved', 'blocked') AND topic = ? AND debounce_id = ?`
+      WHERE state IN ('delayed', 'ready', 'keyed', 'reserved', 'blocked', 'buried') AND topic = ? AND debounce_id = ?`
     return this.#file.all<Head>(sql, topic, debounceId).map(({ id }) => this.node(id)!)
   }
 
@@ -182,7 +196,15 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
         debounce_id = NULL, trace = NULL, stack = NULL,
         last_error = coalesce(?, last_error)${ending === 'cancelled' ? ', unique_id = NULL' : ''}
       WHERE id = ?`
-    this.#file.run(sql, ending, this.#jobs.nowMs + job.keepMs, job.keepMs, Number(isDropped), error, job.id)
+    this.#file.run(
+      sql,
+      ending,
+      this.#jobs.nowMs + job.keepMs,
+      job.keepMs,
+      isDropped ? 1 : result.length > 0 ? 0 : null,
+      error,
+      job.id
+    )
     this.#jobs.setBody(job.id, result)
     if (result.length > 0) this.#countFinished(0, result.length)
     this.#leaveLane(job)
@@ -235,11 +257,29 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     return this.#file.get('SELECT count, bytes FROM ringmq_finished')!
   }
 
-  evict (): boolean {
-    const oldest = 'SELECT id FROM {jobs} WHERE is_expiring = 1 ORDER BY rank - wait_ms LIMIT 1'
-    const first = this.#expired(1)[0] ?? this.#file.get<Head>(oldest)
-    if (first !== undefined) this.#removeFinished(first.id)
-    return first !== undefined
+  evict (helps: boolean): boolean {
+    const oldest = (rows: string): Head | undefined =>
+      this.#file.get(`SELECT id FROM {jobs} ${rows} ORDER BY rank - wait_ms LIMIT 1`)
+    const [expired] = this.#expired(1)
+    const withResult = expired === undefined && helps
+      ? oldest('INDEXED BY ringmq_results_by_age WHERE is_expiring = 1 AND is_result_dropped = 0')
+      : undefined
+    const first = expired ?? withResult ?? oldest('WHERE is_expiring = 1')
+    if (first === undefined) return false
+    if (first === withResult) this.#dropResult(first.id)
+    else this.#removeFinished(first.id)
+    return true
+  }
+
+  #dropResult (id: number): void {
+    const bytes = this.#resultBytes(id)
+    this.#jobs.setBody(id, Buffer.alloc(0))
+    this.#file.run('UPDATE {jobs} SET is_result_dropped = ? WHERE id = ?', bytes > 0 ? 1 : null, id)
+    this.#countFinished(0, -bytes)
+  }
+
+  #resultBytes (id: number): number {
+    return this.#file.get<{ bytes: number }>('SELECT length(body) AS bytes FROM {bodies} WHERE id = ?', id)!.bytes
   }
 
   #expired (count: number): Head[] {
@@ -248,9 +288,8 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
   }
 
   #removeFinished (id: number): void {
-    const { bytes } = this.#file.get<{ bytes: number }>('SELECT length(body) AS bytes FROM {bodies} WHERE id = ?', id)!
+    this.#countFinished(-1, -this.#resultBytes(id))
     this.#jobs.remove(id)
-    this.#countFinished(-1, -bytes)
   }
 
   #countFinished (jobs: number, resultBytes: number): void {

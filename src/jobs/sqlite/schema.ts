@@ -10,6 +10,8 @@ import { column, type SQLiteDatabase } from './connection.ts'
 export interface Tables {
   readonly jobs: string
   readonly bodies: string
+  /** The index of the jobs by topic, state and rank. */
+  readonly inOrder: string
 }
 
 /** Raise the schema version only for changes that the last release cannot work with, unlike a further column. */
@@ -43,6 +45,7 @@ export function prepareTables (database: SQLiteDatabase, path: string): Tables {
   for (const [name, sql] of Object.entries(additions(present))) if (!columns.includes(name)) database.exec(sql)
   if (version < 2) addFeatures(database, first)
   if (version < 3) addKeyLimits(database)
+  database.exec(laterIndexes)
   return newest
 }
 
@@ -74,9 +77,13 @@ const columnsOf = (database: SQLiteDatabase, table: string): unknown[] =>
 const hasPlainNames = (database: SQLiteDatabase): boolean =>
   ['rank', 'ttr_ms', 'wait_ms', 'token'].every(name => columnsOf(database, 'jobs').includes(name))
 
-const tablesOf = (prefix: string): Tables => ({ jobs: `${prefix}jobs`, bodies: `${prefix}bodies` })
+const tablesOf = (prefix: string): Tables => ({
+  jobs: `${prefix}jobs`,
+  bodies: `${prefix}bodies`,
+  inOrder: `${prefix}jobs_in_order`
+})
 
-const creation = ({ jobs, bodies }: Tables): string => `
+const creation = ({ jobs, bodies, inOrder }: Tables): string => `
   CREATE TABLE ${jobs} (
     id INTEGER PRIMARY KEY AUTOINCREMENT,
     topic TEXT NOT NULL,
@@ -88,7 +95,7 @@ const creation = ({ jobs, bodies }: Tables): string => `
     wait_ms INTEGER NOT NULL, -- how long the present delay or reservation is in all
     token TEXT
   ) STRICT;
-  CREATE INDEX ${jobs}_in_order ON ${jobs} (topic, state, rank, id);
+  CREATE INDEX ${inOrder} ON ${jobs} (topic, state, rank, id);
   CREATE INDEX ${jobs}_by_deadline ON ${jobs} (rank) WHERE state IN ('delayed', 'reserved');
   CREATE TABLE ${bodies} (id INTEGER PRIMARY KEY, body BLOB NOT NULL) STRICT;
 `
@@ -103,7 +110,7 @@ const additions = ({ jobs }: Tables): Record<string, string> => ({
   postponements: `ALTER TABLE ${jobs} ADD COLUMN postponements INTEGER`,
   last_error: `ALTER TABLE ${jobs} ADD COLUMN last_error TEXT`,
   progress: `ALTER TABLE ${jobs} ADD COLUMN progress BLOB`,
-  was_debounced: `ALTER TABLE ${jobs} ADD COLUMN was_debounced INTEGER`,
+  turn: `ALTER TABLE ${jobs} ADD COLUMN turn INTEGER`,
   debounce_id: `
     ALTER TABLE ${jobs} ADD COLUMN debounce_id TEXT;
     ALTER TABLE ${jobs} ADD COLUMN keep_failed_ms INTEGER;
@@ -123,6 +130,16 @@ const additions = ({ jobs }: Tables): Record<string, string> => ({
     CREATE INDEX ringmq_jobs_by_hold_end ON ${jobs} (rank - hold_lead_ms) WHERE hold_lead_ms > 0 AND state = 'delayed';
   `
 })
+
+/** The indexes that were added without a new version. A job without options is in none of them. */
+const laterIndexes = `
+  CREATE INDEX IF NOT EXISTS ringmq_jobs_of_key ON ${featuresJobs} (topic, key, state) WHERE key IS NOT NULL;
+  CREATE INDEX IF NOT EXISTS ringmq_jobs_by_turn ON ${featuresJobs} (topic, key, rank, turn)
+    WHERE turn IS NOT NULL AND state IN ('ready', 'keyed');
+  -- is_result_dropped is NULL if the job is known to have no result.
+  CREATE INDEX IF NOT EXISTS ringmq_results_by_age ON ${featuresJobs} (rank - wait_ms)
+    WHERE is_expiring = 1 AND is_result_dropped = 0;
+`
 
 const refusal = "SELECT RAISE(ABORT, 'this file uses features of a newer version of ringmq: upgrade this program')"
 

@@ -7,7 +7,7 @@ import type { Duration, Size } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import { checkedBytes, checkedTimeout, checkOptions } from '../queue/arguments.ts'
 import { expiredOutcome } from '../storage/fair-claim.ts'
-import { cancel, childrenOf, isFinished, settle, statusOf } from '../storage/flow-rules.ts'
+import { cancel, checkKeys, childrenOf, inTopic, isFinished, settle, statusOf } from '../storage/flow-rules.ts'
 import type { SQLiteDriver } from './connection.ts'
 import { SQLiteControl } from './control.ts'
 import { SQLiteFile } from './file.ts'
@@ -25,6 +25,7 @@ import {
   type Outcome,
   type JobInfo,
   type StoredJob,
+  type StoredRecord,
   sweepJobsMax
 } from '../storage/storage.ts'
 import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage/storage-control.ts'
@@ -117,19 +118,12 @@ export class SQLiteStorage implements JobStorage {
   }
 
   /** @internal */
-  within (connection: object): Pick<SQLiteStorage, 'put' | 'add' | 'putFlow' | 'addFlow'> {
-    const joined = <T>(run: () => T): Promise<T> =>
-      Promise.resolve(this.#file.within(connection, () => {
-        // Deadlines are corrected only on our own connection, because the application may roll back.
-        this.#jobs.readClock()
-        return run()
-      }))
-    return {
-      put: jobs => joined(() => this.#add(jobs).map(({ id }) => id)),
-      add: jobs => joined(() => this.#add(jobs)),
-      putFlow: (jobs, onChildFailure) => joined(() => this.#addFlow(jobs, onChildFailure).id),
-      addFlow: (jobs, onChildFailure) => joined(() => this.#addFlow(jobs, onChildFailure))
-    }
+  addWithin (connection: object, jobs: readonly NewFlowJob[], onChildFailure?: ChildFailurePolicy): AddedJob[] {
+    return this.#file.within(connection, () => {
+      // Deadlines are corrected only on our own connection, because the application may roll back.
+      this.#jobs.readClock()
+      return onChildFailure === undefined ? this.#add(jobs) : [this.#addFlow(jobs, onChildFailure)]
+    })
   }
 
   async claim (wanted: readonly string[], count: number, token: string): Promise<StoredJob[]> {
@@ -184,7 +178,7 @@ export class SQLiteStorage implements JobStorage {
     })
   }
 
-  async find (id: number): Promise<JobInfo | undefined> {
+  async find (id: number): Promise<StoredRecord | undefined> {
     return await this.#transact(() => this.#jobs.find(id))
   }
 
@@ -192,12 +186,16 @@ export class SQLiteStorage implements JobStorage {
     return await this.#transact(() => this.#jobs.first(topic, state, count))
   }
 
-  async counts (topic?: string): Promise<Map<string, JobCounts>> {
-    return await this.#transact(() => this.#jobs.counts(topic))
+  async counts (topic?: string, key?: string): Promise<Map<string, JobCounts>> {
+    return await this.#transact(() => this.#jobs.counts(topic, key))
   }
 
-  async status (id: number): Promise<StoredStatus> {
-    return await this.#transact(() => statusOf(this.#nodes, this.#nodes.node(id)))
+  async status (id: number, _waiting?: AbortSignal, topic?: string): Promise<StoredStatus> {
+    return await this.#transact(() => statusOf(this.#nodes, inTopic(this.#nodes.node(id), topic)))
+  }
+
+  async forget (job: JobKey): Promise<boolean> {
+    return await this.#transact(() => this.#nodes.forget(job))
   }
 
   async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
@@ -226,10 +224,6 @@ export class SQLiteStorage implements JobStorage {
 
   async isPaused (topic: string): Promise<boolean> {
     return await this.#transact(() => this.#control.isPaused(topic))
-  }
-
-  async failed (topic: string, count: number): Promise<JobInfo[]> {
-    return await this.#transact(() => this.#jobs.failed(topic, count))
   }
 
   async search (topic: string, search: JobSearch): Promise<SearchPage> {
@@ -297,6 +291,7 @@ export class SQLiteStorage implements JobStorage {
   #checkNew (jobs: readonly NewJob[]): void {
     this.#checkCapacity()
     for (const job of jobs) this.#file.checkNames(job.topic, job.key, job.debounceId)
+    checkKeys(this.#nodes, jobs)
   }
 
   #passDeadline (id: number): void {

@@ -3,9 +3,9 @@
  * jobs). Each parent counts its children, which takes synchronous, atomic updates, so only the memory and SQLite
  * storages use this module. A lone job whose result is kept (`keep`) is treated as a flow of one job.
  */
-import { tickOfRunKey } from '../../protocol/domain/schedules/timing.ts'
 import { resultsBytesMax, resultsMax } from './bounds.ts'
-import { holdsKey, type JobState, type NewJob, type Outcome, type StoredJob } from './storage.ts'
+import { keyHasOtherValue } from './new-job.ts'
+import { holdsKey, type JobState, type NewJob, type Outcome } from './storage.ts'
 import type { Cancellation } from './storage-control.ts'
 import type { ChildFailurePolicy, NewFlowJob, StoredChild, StoredStatus } from './storage-features.ts'
 
@@ -27,6 +27,8 @@ export interface JobNode extends Readonly<Record<Counter, number>> {
   readonly policy: ChildFailurePolicy | ''
   readonly lastError: string
   readonly debounceId: string
+  /** Orders the ready jobs of one priority. It is the id, or the turn of a debounced job that this one has replaced. */
+  readonly turn: number
 }
 
 /** The operations on jobs that a storage must provide for the functions of this module. */
@@ -35,7 +37,11 @@ export interface JobNodes<Node extends JobNode> {
   node(id: number): Node | undefined
   /** Returns the ids in ascending order. */
   childIds(job: Node): readonly number[]
-  /** Returns the jobs with this debounce id that are neither buried nor finished. */
+  /** Returns the id of the job with this idempotency key, if there is one. */
+  findUnique(job: Pick<NewJob, 'topic' | 'uniqueId'>): number | undefined
+  /** Returns the body of an unfinished job. */
+  body(job: Node): Buffer
+  /** Returns the unfinished jobs with this debounce id. */
   debounced(job: Pick<JobNode, 'topic' | 'debounceId'>): Node[]
   /** Returns the result of a done job, or the progress of a reserved one. */
   content(job: Node): Pick<StoredStatus, 'result' | 'isResultDropped' | 'progress'>
@@ -78,7 +84,7 @@ export function settle<Node extends JobNode> (
   if (isFinished(job.state)) return false
   if (job.state === 'blocked' && !appliesToBlocked(outcome)) return false
   const successor = successorOf(jobs, job)
-  const ending = successor !== undefined && outcome.to === 'ready' ? 'cancelled' : endingOf(outcome, {
+  const ending = successor !== undefined && outcome.to !== 'deleted' ? 'cancelled' : endingOf(outcome, {
     isHeld: job.state === 'reserved',
     isOrphan: job.parent !== 0 && outcome.to !== 'deleted' && jobs.node(job.parent)!.state === 'cancelled',
     parentRunsAnyway: job.parent !== 0 && job.policy === 'run'
@@ -106,19 +112,30 @@ export function cancel<Node extends JobNode> (jobs: JobNodes<Node>, job: Node | 
   return 'cancelled'
 }
 
-/** Whether a new job must wait for a running one with its debounce id, and how long a hold that it inherits lasts. */
-const noPredecessor = { isBlocked: false, holdMs: 0 }
+/** What a new job takes over from the earlier ones with its debounce id. */
+interface Predecessors<Node> {
+  /** Whether it must wait for a running job. */
+  readonly isBlocked: boolean
+  /** How long it holds its fairness key. */
+  readonly holdMs: number
+  /** The place in the order of ready jobs that it inherits from a waiting job. */
+  readonly turn?: number | undefined
+  /** The jobs that the caller must cancel. It does that last, so that their fairness key keeps its turn too. */
+  readonly replaced: readonly Node[]
+}
 
-/** Cancels the waiting job that a new one replaces. */
-export function debounce<Node extends JobNode> (
+const noPredecessor = { isBlocked: false, holdMs: 0, replaced: [] }
+
+export function predecessorsOf<Node extends JobNode> (
   jobs: JobNodes<Node>,
   { topic, debounceId, key = '' }: NewJob
-): Readonly<typeof noPredecessor> {
+): Predecessors<Node> {
   if (debounceId === undefined) return noPredecessor
   const earlier = jobs.debounced({ topic, debounceId })
   const holdMs = Math.max(0, ...earlier.map(job => job.key === key ? jobs.holdMs(job) : 0))
-  for (const job of earlier) if (job.state !== 'reserved') cancel(jobs, job)
-  return { isBlocked: earlier.some(({ state }) => state === 'reserved'), holdMs }
+  const replaced = earlier.filter(({ state }) => state !== 'reserved')
+  const turn = replaced.find(({ state }) => state !== 'buried')?.turn
+  return { isBlocked: replaced.length < earlier.length, holdMs, turn, replaced }
 }
 
 /** Returns the job with the same debounce id that waits for this running job to end, if there is one. */
@@ -191,6 +208,21 @@ function countBuried<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, cha
   for (let id = job.parent; id !== 0; id = jobs.node(id)?.parent ?? 0) jobs.count(id, 'buriedDescendants', change)
 }
 
+/** @throws RingMQError  IDEMPOTENCY_KEY_USED */
+export function checkKeys<Node extends JobNode> (jobs: JobNodes<Node>, added: readonly NewJob[]): void {
+  for (const job of added) {
+    const id = job.mustMatch === true ? jobs.findUnique(job) : undefined
+    const known = id === undefined ? undefined : jobs.node(id)
+    if (known !== undefined && !isFinished(known.state) && !jobs.body(known).equals(job.body)) {
+      throw keyHasOtherValue(job)
+    }
+  }
+}
+
+/** Returns the job, unless a topic is given and the job belongs to another. */
+export const inTopic = <Node extends JobNode>(job: Node | undefined, topic = job?.topic): Node | undefined =>
+  job?.topic === topic ? job : undefined
+
 export function statusOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node | undefined): StoredStatus {
   if (job === undefined) return { state: 'unknown' }
   const error = job.lastError === '' ? {} : { error: job.lastError }
@@ -242,8 +274,11 @@ export interface ResultBudget {
    * only its result's bytes count. Counted in full, such jobs could leave no room for any later result.
    */
   totals(): { readonly count: number, readonly bytes: number }
-  /** Removes an expired result, or else the oldest that no flow still needs. Returns false if there is none. */
-  evict(): boolean
+  /**
+   * Removes an expired job. Otherwise it drops the oldest result's bytes if that `helps`, and as a last resort removes
+   * the oldest finished job. It spares the jobs that a flow still needs, and returns false if there is no other.
+   */
+  evict(helps: boolean): boolean
 }
 
 const noResult = Buffer.alloc(0)
@@ -257,7 +292,7 @@ export function admitResult (budget: ResultBudget, outcome: Outcome): { result: 
     return count < resultsMax && bytes + result.length + finishedJobBytes <= bytesMax
   }
   while (!fits()) {
-    if (result.length > bytesMax || !budget.evict()) {
+    if (result.length > bytesMax || !budget.evict(budget.totals().count < resultsMax)) {
       return { result: noResult, isDropped: isResultDropped || result.length > 0 }
     }
   }
@@ -266,18 +301,3 @@ export function admitResult (budget: ResultBudget, outcome: Outcome): { result: 
 
 /** The fixed size that each finished job adds to the total size of results, unless its flow still needs the job. */
 export const finishedJobBytes = 500
-
-/**
- * Adds the options that the job's worker needs.
- * @param runKey  the idempotency key of the job or of its flow's root, if a schedule has put the job
- */
-export const withOptions = (
-  job: StoredJob,
-  { key, keepMs, parent }: Pick<JobNode, 'key' | 'keepMs' | 'parent'>,
-  runKey: string | undefined
-): StoredJob => ({
-  ...job,
-  ...key !== '' && { key },
-  ...(keepMs > 0 || parent !== 0) && { keepsResult: true },
-  ...runKey !== undefined && { schedule: tickOfRunKey(runKey) }
-})

@@ -153,7 +153,7 @@ export function keyLimits (check: Check): void {
           if (!storage.canWait) t.equal(await storage.sweep(['a']), 1, 'a sweep says when the hold ends')
           await subject.advance(1)
           const due = delayMs < hourMs ? [key, 'n'] : [key]
-          t.same(bodiesOf(await takeSoon(storage, 'a', due.length)), due, 'the hold ends on time')
+          t.same(bodiesOf(await takeSoon(storage, 'a', due.length)).sort(), due, 'the hold ends on time')
           if (delayMs < hourMs) return
           await debounce()
           await storage.put(jobsOf(key))

@@ -216,7 +216,8 @@ export const pauseTubeSchedule = endpoint({
   ...changeInTube,
   path: '/tubes/:tube/schedules/:name/pause',
   summary: 'Pause a schedule of a tube',
-  description: `${pausing} If it was set with the overlap policy \`wait\`, the runs are made up within its window instead.`
+  description:
+    `${pausing} If it was set with the overlap policy \`wait\`, the runs are made up within its window instead.`
 })
 
 export const resumeTubeSchedule = endpoint({

@@ -177,7 +177,9 @@ export function afterPause (table: Timetable, before: Progression, nowMs: number
 
 /** Returns the time of the next run. A paused schedule is treated as if it were resumed now. */
 export const upcoming = (table: Timetable, { position, isPaused }: Progression, nowMs: number): Position =>
-  skipsRuns(table, isPaused) && isDue(position, nowMs) ? table.after(nowMs, position.utcOffsetMs) : table.corrected(position)
+  skipsRuns(table, isPaused) && isDue(position, nowMs)
+    ? table.after(nowMs, position.utcOffsetMs)
+    : table.corrected(position)
 
 /** Skips the runs due up to `untilMs` (inclusive), counts them as dropped, and ends any catch-up after an outage. */
 function dropUntil (table: Timetable, before: Progression, untilMs: number): Progression {

@@ -103,7 +103,11 @@ t.test('a pause holds waiting runs back within the window, and those beyond it a
 })
 
 t.test('a pause drops runs unless the schedule has chosen to wait, also after it was stored', async t => {
-  const cases: Array<[JobScheduleTiming, ran: number[]]> = [[{}, []], [{ window: '1h' }, []], [{ overlap: 'wait' }, [5]]]
+  const cases: Array<[JobScheduleTiming, ran: number[]]> = [
+    [{}, []],
+    [{ window: '1h' }, []],
+    [{ overlap: 'wait' }, [5]]
+  ]
   for (const [timing, ran] of cases) {
     const subject = new Subject({ every: '5m', ...timing })
     subject.table = new Timetable(timingOfRule(ruleOf(subject.table.timing)))

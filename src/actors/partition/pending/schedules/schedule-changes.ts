@@ -12,7 +12,12 @@ import {
   planTrigger
 } from '../../../../protocol/domain/schedules/progression.ts'
 import { Timetable } from '../../../../protocol/domain/schedules/timetable.ts'
-import { catchesUpAfterPause, hasSameTicks, ruleOf, schedulesMax } from '../../../../protocol/domain/schedules/timing.ts'
+import {
+  catchesUpAfterPause,
+  hasSameTicks,
+  ruleOf,
+  schedulesMax
+} from '../../../../protocol/domain/schedules/timing.ts'
 import type { JobColumns } from '../../../../storage/pending/entries.ts'
 import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
