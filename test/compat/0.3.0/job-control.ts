@@ -75,7 +75,7 @@ export async function checkDueControl (t: Test, given: JobStorage, prefix: strin
   const storage = given as FullStorage
   await until(async () => {
     await storage.sweep(['saves', 'prints', 'books', 'resting'].map(name => `${prefix}-${name}`))
-    return await storage.find(ids.expiring) === undefined && (await storage.counts()).has(`${prefix}-pages`)
+    return (await storage.find(ids.expiring))?.state === 'cancelled' && (await storage.counts()).has(`${prefix}-pages`)
   }, 'the buried job has expired, and the schedule has put its flow')
   // In a database the reservation has expired, but a broker grants its TTR again after a start.
   await storage.cancel(ids.running)

@@ -177,8 +177,7 @@ t.test('a cluster with one replica', { skip }, async t => {
     const [user, ...rules] = /ACL SETUSER ([^`]+)/.exec(page)![1]!.split(/[\s\\']+/).filter(word => word !== '')
     for (const more of [[], ['-info']]) {
       for (const { client } of cluster.members) await client.call('ACL', 'SETUSER', user!, ...rules, ...more)
-      await everyCall(await open(t, cluster.url.replace('//', `//${user}:PASSWORD@`)), 'limited')
-      t.pass(more.join())
+      await t.resolves(everyCall(await open(t, cluster.url.replace('//', `//${user}:PASSWORD@`)), 'limited'))
     }
   })
 })
