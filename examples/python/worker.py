@@ -98,7 +98,7 @@ class Job:
         while True:
             page = call("GET", f"/jobs/{self.item['id']}/children", **query)
             for child in page["items"]:
-                if child["verdict"] != "done" or child["resultDropped"]:
+                if child["state"] != "done" or child["isResultDropped"]:
                     raise RuntimeError(f"the result of child {child['id']} is missing")
                 yield child["result"] and json.loads(child["result"]["text"])
             if page["cursor"] is None:

@@ -4,8 +4,9 @@
 type Queries = Readonly<Record<string, string>>
 type Plot = readonly [title: string, unit: string, queries: Queries]
 
-const of = (name: string): string => `${name.startsWith('process_') ? '' : 'ringmq_'}${name}{job="$job"}`
-const rate = (name: string): string => `rate(${of(name)}[$__rate_interval])`
+const of = (name: string, labels = ''): string =>
+  `${name.startsWith('process_') ? '' : 'ringmq_'}${name}{job="$job"${labels}}`
+const rate = (name: string, labels = ''): string => `rate(${of(name, labels)}[$__rate_interval])`
 const quantile = (share: number, name: string): string =>
   `histogram_quantile(${share}, sum by (le) (${rate(`${name}_bucket`)}))`
 const percentiles = (name: string): Queries => ({ p50: quantile(0.5, name), p99: quantile(0.99, name) })
@@ -13,6 +14,9 @@ const byBroker = (query: string): Queries => ({ '{{instance}}': query })
 /** Two brokers can briefly report the same group or tube, so those take `max`. */
 const topTen = (merge: 'sum' | 'max', label: string, query: string): Queries => ({
   [`{{${label}}}`]: `topk(10, ${merge} by (${label}) (${query}))`
+})
+const slowestTubes = (name: string): Queries => ({
+  '{{tube}}': `topk(10, histogram_quantile(0.99, sum by (tube, le) (${rate(`${name}_bucket`)})))`
 })
 
 /** Each of these numbers is red when it is above 0. */
@@ -91,14 +95,29 @@ const rows: Readonly<Record<string, readonly Plot[]>> = {
   Jobs: [
     ['Ready jobs', 'short', topTen('max', 'tube', of('tube_ready'))],
     ['Oldest ready job', 's', topTen('max', 'tube', of('tube_oldest_ready_seconds'))],
-    ['Jobs', 'cps', { put: `sum(${rate('tube_put_total')})`, deleted: `sum(${rate('tube_deleted_total')})` }],
+    ['Jobs', 'cps', {
+      put: `sum(${rate('tube_put_total')})`,
+      completed: `sum(${rate('tube_completed_total')})`,
+      cancelled: `sum(${rate('tube_cancelled_total')})`
+    }],
+    ['Attempts by outcome', 'cps', { '{{outcome}}': `sum by (outcome) (${rate('tube_attempts_total')})` }],
+    [
+      'Failed attempts',
+      'cps',
+      topTen('sum', 'tube', rate('tube_attempts_total', ',outcome=~"retried|failed|stalled"'))
+    ],
+    ['Waiting time, p99', 's', slowestTubes('tube_wait_seconds')],
+    ['Running time, p99', 's', slowestTubes('tube_run_seconds')],
     ['Tubes at a limit', 'short', {
       concurrency: `sum(${of('tube_at_concurrency_limit')})`,
       rate: `sum(${of('tube_at_rate_limit')})`
     }],
     ['Keys at their limit', 'short', topTen('max', 'tube', of('tube_keys_at_limit'))],
-    ['Parents in flows', 'short', { blocked: `max(${of('jobs_blocked')})`, failed: `max(${of('jobs_failed')})` }],
-    ['Kept results', 'short', topTen('max', 'tube', of('tube_done'))],
+    ['Blocked and failed jobs', 'short', {
+      blocked: `max(${of('jobs_blocked')})`,
+      failed: `max(${of('jobs_failed')})`
+    }],
+    ['Kept jobs', 'short', topTen('max', 'tube', of('tube_done'))],
     ['Size of results', 'bytes', { kept: `max(${of('job_result_bytes')})` }],
     ['Lost results', 'cps', {
       dropped: `sum(${rate('job_results_dropped_total')})`,

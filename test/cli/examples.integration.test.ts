@@ -131,7 +131,7 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
     return { 17: String(id), 3141592653589793: String(token) }
   }],
   [/^jobs .* --idempotency-key /, async () => {
-    await putJob('--idempotency-key welcome-anna')
+    await putJob('--idempotency-key welcome-anna --keep 0')
   }],
   [
     /^jobs (reserve|stats|peek|cancel|delete|bury|pause|resume) /,

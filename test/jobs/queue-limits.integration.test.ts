@@ -18,5 +18,5 @@ t.test('a refusal names what the call adds, and can be retried', async t => {
     canRetry: true,
     message: /no more pauses: at most 1/
   })
-  t.match(await apiOf(address)('POST /tubes/second/pause', {}), { status: 409, json: { canRetry: true } })
+  t.match(await apiOf(address)('POST /tubes/second/pause?force=true', {}), { status: 409, json: { canRetry: true } })
 })

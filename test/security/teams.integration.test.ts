@@ -186,7 +186,7 @@ t.test('reserving a buried, delayed or paused job by its id needs what a kick ne
     const tube = `${blue}-${state}`
     const id = await putSecret(scene.admin, tube, state === 'delayed' ? 3_600_000 : 0)
     if (state === 'buried') await teams.asBlue(`POST /jobs/${id}/bury`)
-    if (state === 'paused') await teams.asBlue(`POST /tubes/${tube}/pause`)
+    if (state === 'paused') await teams.asBlue(`POST /tubes/${tube}/pause?force=true`)
     t.equal(await teams.beanstalkd('blue-app').ask(`reserve-job ${id}`), 'NOT_FOUND', state)
     t.same((await kafka['blue-app'].call(apis.jobReserve, 0, { id, token: id })).jobs, [])
     t.match(await teams.beanstalkd('blue-lead').ask(`reserve-job ${id}`), /^RESERVED/)

@@ -33,7 +33,7 @@ function objectAt (node: unknown, path: string): Record<string, unknown> {
   throw usageError(`${path.slice(0, -1) || 'the flow'} must be an object such as {"tube": "emails", "body": "hello"}`)
 }
 
-function readJob (node: unknown, path: string): FlowNode<NewJob> {
+function readJob (node: unknown, path: string): FlowNode<Omit<NewJob, 'priority'> & Partial<Pick<NewJob, 'priority'>>> {
   const { tube, body, children = [], ...options } = objectAt(node, path)
   const flags: Record<string, string> = {}
   for (const [name, value] of Object.entries(options)) {
@@ -50,5 +50,7 @@ function readJob (node: unknown, path: string): FlowNode<NewJob> {
   if (!Array.isArray(children)) throw usageError(`${path}children must be a list of jobs`)
   const json = body instanceof JsonText ? body.text : ''
   const text = json.startsWith('"') ? JSON.parse(json) as string : json
-  return { job: { ...parseJobShape(tube, flags, name => path + name), body: Buffer.from(text) }, children }
+  const { priority, ...shape } = parseJobShape(tube, flags, name => path + name)
+  // A job without a priority of its own gets its parent's.
+  return { job: { ...shape, ...'priority' in flags && { priority }, body: Buffer.from(text) }, children }
 }

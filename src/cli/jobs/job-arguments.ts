@@ -1,8 +1,17 @@
 /** Parses and validates the arguments of the `jobs` commands before any request is sent. */
 import { isTubeName, jobBounds, jobDefaults } from '../../protocol/domain/job-bounds.ts'
-import { fieldsFrom, type JobField, longestOf, type OptionName, optionNames } from '../../protocol/domain/job-fields.ts'
+import {
+  fieldsFrom,
+  type JobField,
+  keyBytesMax,
+  longestOf,
+  type OptionName,
+  optionNames
+} from '../../protocol/domain/job-fields.ts'
+import { type RecordState, recordStates } from '../../protocol/domain/record-states.ts'
 import { cutText } from '../../base/text/cut.ts'
 import type { JobToFinish, NewJob } from '../../client/jobs/job-client.ts'
+import { keyNeedsKeepText } from '../../jobs/broker/shown-jobs.ts'
 import type { ClientFlags } from '../client-session.ts'
 import { usageError } from '../failure.ts'
 import { parseSpan, reject } from '../terminal/times.ts'
@@ -13,6 +22,8 @@ export interface JobsFlags extends ClientFlags, Readonly<Partial<Record<OptionNa
   readonly priority?: string
   readonly delay?: string
   readonly ttr?: string
+  readonly retries?: string
+  readonly backOff?: string
   readonly idempotencyKey?: string
   readonly waitTimeout?: string
   readonly then?: string
@@ -20,7 +31,7 @@ export interface JobsFlags extends ClientFlags, Readonly<Partial<Record<OptionNa
   readonly id?: boolean
   readonly token?: string
   readonly debounceId?: string
-  readonly requireResult?: boolean
+  readonly force?: boolean
   readonly stack?: string
   readonly error?: string
   readonly result?: string
@@ -48,7 +59,7 @@ export function checkTubes (names: readonly string[]): void {
 }
 
 /** The flags of `jobs put` that set a job's options. A job in a flow's JSON file has fields of the same names. */
-export const shapeFlags = ['priority', 'delay', 'ttr', 'idempotencyKey', ...optionNames] as const
+export const shapeFlags = ['priority', 'delay', 'ttr', 'retries', 'backOff', 'idempotencyKey', ...optionNames] as const
 type ShapeFlag = typeof shapeFlags[number] | 'debounceId'
 
 /** Parses all options of a new job except its body. `nameOf` returns how error messages spell a flag. */
@@ -57,19 +68,25 @@ export function parseJobShape (
   flags: Pick<JobsFlags, ShapeFlag>,
   nameOf: (flag: ShapeFlag) => string = flagOf
 ): Omit<NewJob, 'body'> {
-  const { priority, delay, ttr, idempotencyKey, debounceId } = flags
+  const { priority, delay, ttr, retries, backOff, idempotencyKey, debounceId } = flags
   checkTubes([tube])
   if (idempotencyKey !== undefined && debounceId !== undefined) {
     throw usageError('--idempotency-key keeps the first job and --debounce-id the last; use one of them')
   }
+  if (idempotencyKey !== undefined && flags.keep === undefined) {
+    throw usageError(keyNeedsKeepText(nameOf('idempotencyKey'), nameOf('keep')))
+  }
   return {
     tube,
-    priority: priority === undefined ? jobDefaults.priority : parsePriority(nameOf('priority'), priority),
+    priority: priority === undefined
+      ? jobDefaults.priority
+      : parseWhole(nameOf('priority'), priority, jobBounds.priorityMax),
     delayMs: delay === undefined ? 0 : parseJobSpan(nameOf('delay'), delay),
     ttrMs: ttr === undefined ? jobDefaults.ttrMs : parseJobSpan(nameOf('ttr'), ttr, 1),
-    uniqueId: idempotencyKey === undefined
-      ? undefined
-      : checkText(nameOf('idempotencyKey'), idempotencyKey, idempotencyKeyBytesMax),
+    retries: retries === undefined ? undefined : parseWhole(nameOf('retries'), retries, jobBounds.retriesMax),
+    backOffMs: backOff === undefined ? undefined : parseJobSpan(nameOf('backOff'), backOff),
+    mustMatch: idempotencyKey !== undefined,
+    uniqueId: idempotencyKey === undefined ? undefined : checkIdempotencyKey(nameOf('idempotencyKey'), idempotencyKey),
     ...fieldsFrom(option => parseOption(option, nameOf(option.name), flags[option.name])),
     debounceId: debounceId === undefined
       ? undefined
@@ -80,9 +97,14 @@ export function parseJobShape (
 export const checkText = (flag: string, text: string, bytesMax: number): string =>
   hasBytes(text, bytesMax) ? text : reject(flag, text, `a text of 1 to ${bytesMax} bytes`)
 
+export const checkIdempotencyKey = (flag: string, text: string): string => checkText(flag, text, idempotencyKeyBytesMax)
+
 function parseOption (option: JobField, flag: string, text: string | undefined): string | number | undefined {
   if (text === undefined) return undefined
-  return option.kind === 'text' ? checkText(flag, text, option.max) : parseJobSpan(flag, text, option.min, option.max)
+  if (option.kind === 'text') return checkText(flag, text, option.max)
+  const ms = parseJobSpan(flag, text, 0, option.max)
+  // A stored 0 means that a buried job stays for ever.
+  return option.name === 'keepFailed' ? Math.max(1, ms) : ms
 }
 
 /** Parses what a worker reports when it finishes or touches a job. */
@@ -106,11 +128,20 @@ export function parseReport (
 
 const hasBytes = (text: string, bytesMax: number): boolean => text !== '' && Buffer.byteLength(text) <= bytesMax
 
-function parsePriority (flag: string, text: string): number {
-  return /^\d{1,10}$/.test(text) && Number(text) <= jobBounds.priorityMax
-    ? Number(text)
-    : reject(flag, text, `a whole number from 0 to ${jobBounds.priorityMax}`)
-}
+const parseWhole = (flag: string, text: string, max: number): number =>
+  /^\d{1,10}$/.test(text) && Number(text) <= max ? Number(text) : reject(flag, text, `a whole number from 0 to ${max}`)
+
+/** Parses the --key that selects jobs. An empty one, as from an unset variable, must not select all. */
+export const parseKey = (text: string | undefined): string | undefined =>
+  text === undefined ? text : checkText('--key', text, keyBytesMax)
+
+export const parseState = <State extends string = RecordState>(
+  text: string | undefined,
+  states: readonly State[] = recordStates as readonly string[] as State[]
+): State | undefined =>
+  text === undefined
+    ? text
+    : states.find(state => state === text.toLowerCase()) ?? reject('--state', text, states.join(', '))
 
 /** Parses a duration, by default of up to ten years, into milliseconds. */
 export function parseJobSpan (flag: string, text: string, minMs = 0, maxMs = spanMaxMs): number {

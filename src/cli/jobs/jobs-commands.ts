@@ -1,26 +1,27 @@
-/** Implements `jobs stats`, `peek`, `search`, `kick`, `delete`, `bury`, `release`, `touch`, `pause` and `resume`. */
+/** Implements `jobs stats`, `peek`, `kick`, `delete`, `bury`, `release`, `touch`, `pause` and `resume`. */
 import { whyUnchanged } from '../../client/jobs/unchanged-job.ts'
 import { systemClock } from '../../base/clock.ts'
 import { endlessPauseMs } from '../../protocol/domain/job-bounds.ts'
-import { searchBounds } from '../../protocol/domain/job-search.ts'
 import { suggestion } from '../../base/text/nearest.ts'
-import { JobClient, type JobState, type SeenJob, type TubeCounts } from '../../client/jobs/job-client.ts'
-import { searchSteps } from '../../client/jobs/search-steps.ts'
+import { JobClient, type SeenJob, type TubeCounts } from '../../client/jobs/job-client.ts'
+import { countIn, countsIn, firstJobs, isKnownTube, shownCounts, statesOf } from '../../jobs/broker/shown-jobs.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode, notFoundError, usageError } from '../failure.ts'
 import { buriedAdvice, buriedAdviceForTube } from './buried-descendant.ts'
 import {
-  checkText,
   checkTubes,
   isJobId,
   type JobsFlags,
   parseJobIds,
   parseJobSpan,
+  parseKey,
   parseReport,
+  parseState,
   parseToken
 } from './job-arguments.ts'
 import {
   childrenAsText,
+  countsAsText,
   jobAsText,
   jobsAsText,
   keysAsText,
@@ -31,25 +32,27 @@ import {
   tubesAsText
 } from './jobs-view.ts'
 import { findByIdempotencyKey } from './idempotency-key.ts'
+import { countMax, defaultCount } from './jobs-list-command.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
-import { reject } from '../terminal/times.ts'
 import { commandLine, shellWord, type TargetFlags } from '../command-line.ts'
 
-const defaultCount = 20
-/** The maximum number of jobs that are listed per state, which is the limit of one response. */
-const countMax = 1000
 /** The maximum number of jobs that one request changes. */
 const batchJobsMax = 1000
-const states: readonly JobState[] = ['reserved', 'ready', 'delayed', 'blocked', 'buried', 'failed', 'done']
 
 export async function countJobs (
   { cluster, config }: Session,
-  { json }: JobsFlags,
+  { json, key }: JobsFlags,
   name: string | undefined
 ): Promise<void> {
   if (name !== undefined) checkTubes([name])
   const client = new JobClient(cluster)
+  if (parseKey(key) !== undefined) {
+    if (name === undefined) throw usageError('--key needs a tube')
+    await findTube(client, config, name)
+    const counts = { tube: name, key: key!, ...shownCounts(await countsIn(client, name, key)) }
+    return json === true ? printJson(counts) : console.log(countsAsText(counts))
+  }
   const tubes = name === undefined ? await client.tubes() : [await findTube(client, config, name)]
   if (json === true) printJson(name === undefined ? tubes.map(tubeAsJson) : tubeAsJson(tubes[0]!))
   else if (tubes.length === 0) {
@@ -67,10 +70,12 @@ async function findTube (client: JobClient, target: TargetFlags, name: string): 
   return tube ?? await throwUnknownTube(client, target, name)
 }
 
-async function throwUnknownTube (client: JobClient, target: TargetFlags, name: string): Promise<never> {
+async function throwUnknownTube (client: JobClient, target: TargetFlags, name: string, advice = ''): Promise<never> {
   const others = (await client.tubes()).map(({ name }) => name)
   throw notFoundError(
-    `tube ${name} has no jobs and no workers${suggestion(name, others)}; see ${commandLine('jobs stats', target)}`
+    `tube ${name} has no jobs and no workers${suggestion(name, others)}${advice}; see ${
+      commandLine('jobs stats', target)
+    }`
   )
 }
 
@@ -79,10 +84,8 @@ export async function peekJobs (
   { state, idempotencyKey, json }: JobsFlags,
   name: string
 ): Promise<void> {
-  // Done jobs are listed only on request, because they need no attention.
-  const wanted = states.filter(known => state === undefined ? known !== 'done' : known === state.toLowerCase())
   checkTubes([name])
-  if (wanted.length === 0) reject('--state', state!, 'ready, delayed, reserved, buried, blocked, failed or done')
+  const wanted = statesOf(parseState(state))
   const client = new JobClient(cluster)
   const count = config.count < 0 ? defaultCount : config.count
   if (idempotencyKey !== undefined) {
@@ -91,20 +94,20 @@ export async function peekJobs (
   }
   // A number is a job id, unless --state shows that it is the name of a tube.
   if (state === undefined && isJobId(name)) return await peekJob(client, Number(name), count, json)
-  const [tube] = await client.tubes(name)
+  const counts = await countsIn(client, name)
   const found: SeenJob[] = []
-  let left = 0
-  for (const state of wanted.filter(state => tube !== undefined && tube[state] > 0)) {
-    const jobs = count === 0 ? [] : await client.first(name, state, Math.min(count, countMax))
-    found.push(...jobs)
-    left += Math.max(0, tube![state] - jobs.length)
+  for (const state of wanted.filter(state => count > 0 && counts[state] > 0)) {
+    found.push(...await firstJobs(client, name, state, Math.min(count, countMax)))
   }
+  const left = Math.max(0, countIn(counts, wanted) - found.length)
   if (json === true) printJson(found.map(seenAsJson))
   else if (found.length + left === 0) {
-    const kind = state ?? (tube !== undefined && tube.done > 0 ? 'unfinished' : undefined)
+    const kind = state ?? (counts.done + counts.cancelled > 0 ? 'unfinished' : undefined)
     printLine(`tube ${name} has no ${kind === undefined ? '' : `${kind} `}jobs`)
   } else console.log(jobsAsText(found, systemClock.wallMs()))
-  if (left > 0) printNote(`there are ${left} more; see up to ${countMax} of each state with --count N`)
+  if (left > 0) {
+    printNote(`there are ${left} more; see all with: ${commandLine(`jobs list ${shellWord(name)}`, config)}`)
+  }
 }
 
 async function peekJob (client: JobClient, id: number, count: number, json: boolean | undefined): Promise<void> {
@@ -122,33 +125,6 @@ async function peekJob (client: JobClient, id: number, count: number, json: bool
   if (job.children > children.length) {
     printNote(`it has ${job.children - children.length} more children; see them with --count N`)
   }
-}
-
-export async function searchJobs (
-  { cluster, config }: Session,
-  flags: JobsFlags,
-  tube: string,
-  text: string
-): Promise<void> {
-  checkTubes([tube])
-  checkText('text', text, searchBounds.textBytesMax)
-  const state = states.find(known => known !== 'done' && known === flags.state?.toLowerCase())
-  if (flags.state !== undefined && state === undefined) {
-    reject('--state', flags.state, 'ready, delayed, reserved, buried, blocked or failed')
-  }
-  const count = config.count < 0 ? defaultCount : Math.min(config.count, countMax)
-  const { jobs, cursor } = await searchSteps(
-    new JobClient(cluster),
-    tube,
-    { text, states: state && [state], withFinished: false },
-    { count }
-  )
-  const isComplete = cursor === undefined && jobs.length <= count
-  if (flags.json === true) printJson(jobs.slice(0, count).map(seenAsJson))
-  else if (jobs.length === 0 && isComplete) {
-    printLine(`no ${state ?? 'unfinished'} job of tube ${tube} contains this text`)
-  } else console.log(jobsAsText(jobs.slice(0, count), systemClock.wallMs()))
-  if (!isComplete) printNote(`more jobs may match; use a longer text, or see up to ${countMax} with --count N`)
 }
 
 export async function kickJobs (session: Session, flags: JobsFlags, names: readonly string[]): Promise<void> {
@@ -225,6 +201,9 @@ export async function finishJobs (
     const jobs = ids.slice(at, at + batchJobsMax).map(id => ({ id, token, to, delayMs, holdKey, ...report }))
     responses.push(...await client.finish(jobs))
   }
+  for (const [at, id] of command === 'delete' && token === 0 ? ids.entries() : []) {
+    if (!responses[at]!.isDone) responses[at] = { isDone: await client.forget(id) }
+  }
   const done = ids.filter((_id, i) => responses[i]!.isDone)
   const left = ids.filter((_id, i) => !responses[i]!.isDone)
   if (flags.json === true) printJson(ids.map((id, i) => ({ id, [past]: responses[i]!.isDone })))
@@ -254,16 +233,23 @@ const reasonsMax = 10
 
 export async function pauseTube (
   { cluster, config }: Session,
-  { json }: JobsFlags,
+  { json, force = false }: JobsFlags,
   name: string,
   duration: string | undefined
 ): Promise<void> {
   checkTubes([name])
   const pauseMs = duration === undefined ? Infinity : parseJobSpan('duration', duration)
   const client = new JobClient(cluster)
-  const isUnknown = pauseMs === Infinity && (await client.tubes(name)).length === 0
-  if (!await client.pause(name, pauseMs)) await throwUnknownTube(client, config, name)
-  if (isUnknown) printNote(`tube ${name} has no jobs and no workers yet; check its name`)
+  if (force && pauseMs !== Infinity) throw usageError('--force cannot be combined with a duration')
+  const isKnown = force || await isKnownTube(client, name)
+  if (!isKnown || !await client.pause(name, pauseMs)) {
+    await throwUnknownTube(
+      client,
+      config,
+      name,
+      pauseMs === 0 ? '' : '; to pause it ahead of its first job, use --force without a duration'
+    )
+  }
   const pauseLeftMs = Math.min(pauseMs, endlessPauseMs)
   if (json === true) printJson({ tube: name, pauseLeftMs })
   else if (pauseMs === 0) printLine(`tube ${name} is not paused`)

@@ -6,18 +6,14 @@ import { states } from '../../jobs/queue/emptying.ts'
 import type { Session } from '../client-session.ts'
 import { printJson, printLine } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
-import { reject } from '../terminal/times.ts'
-import { checkTubes, type JobsFlags } from './job-arguments.ts'
+import { checkTubes, type JobsFlags, parseKey, parseState } from './job-arguments.ts'
 
 export async function emptyTube ({ cluster }: Session, flags: JobsFlags, tube: string): Promise<void> {
   checkTubes([tube])
-  const state = states.find(known => known === flags.state?.toLowerCase())
-  if (flags.state !== undefined && state === undefined) {
-    reject('--state', flags.state, 'ready, delayed, blocked or buried')
-  }
+  const [state, key] = [parseState(flags.state, states), parseKey(flags.key)]
   const queue = await new JobQueue({ storage: storageOn(async () => cluster) }).start()
   try {
-    const removed = await queue.empty(tube, { state })
+    const removed = await queue.empty(tube, { state, key })
     const noun = state === undefined ? 'job' : `${state} job`
     if (flags.json === true) printJson({ tube, removed })
     else printLine(`${plural(removed, noun)} of tube ${tube} ${removed === 1 ? 'was' : 'were'} removed`)

@@ -1,12 +1,19 @@
 /** Defines the `ringmq jobs` commands, with their flags and help. */
 import type { Command } from 'commander'
 import { optionNames } from '../../protocol/domain/job-fields.ts'
+import { recordStates } from '../../protocol/domain/record-states.ts'
 import { addClientCommand, type ClientRun } from '../client-command.ts'
 import type { JobsFlags } from './job-arguments.ts'
 import { addOptionFlags } from './option-flags.ts'
 
 const commands = async (): Promise<typeof import('./jobs-commands.ts')> => await import('./jobs-commands.ts')
+const lists = async (): Promise<typeof import('./jobs-list-command.ts')> => await import('./jobs-list-command.ts')
 
+const stateOption = [
+  '--state <state>',
+  `only jobs in one of ${recordStates.join(', ')}; failed includes buried`
+] as const
+const keyOption = ['--key <key>', 'only jobs with this fairness key'] as const
 const resultOption = ['--result <text>', 'result of the job, which is stored if it has --keep or a parent'] as const
 const errorOption = ['--error <text>', 'why the job has failed; the first 256 bytes are kept'] as const
 const stackOption = ['--stack <text>', 'stack trace of --error; the first 4 KiB are kept'] as const
@@ -28,6 +35,7 @@ export function addJobsCommands (program: Command): void {
       'put photos --file photos.txt --ttr 10m',
       'put reports --whole < report.json',
       `put exports '{"year":2026}' --key anna --keep 1h`,
+      `put emails '{"to":"ben"}' --idempotency-key welcome-ben --keep 7d`,
       `put reindex '{"page":7}' --debounce-id page-7 --delay 10s`
     ],
     async (session, flags, [tube, body]) =>
@@ -41,8 +49,8 @@ export function addJobsCommands (program: Command): void {
     .option('--priority <n>', 'the job with the smallest number goes first (default: 1024)')
     .option('--delay <duration>', 'delay before the job is ready, such as 90s, 30m or P1D')
     .option('--ttr <duration>', 'time to run: how long a worker may hold the job before it is released (default: 60s)')
-    .option('--idempotency-key <key>', 'no second job is put while the tube has a job with this key')
-    .option('--debounce-id <id>', "replace the tube's delayed or ready job that was put with this id")
+    .option('--idempotency-key <key>', 'no second job is put while the tube has a job with this key; needs --keep')
+    .option('--debounce-id <id>', "replace the tube's delayed, ready or buried job that was put with this id")
   addOptionFlags(put, help => help.put)
     .addHelpText('after', '\nBy default, a Task of the job library expects bodies and results to be JSON.')
   add(
@@ -56,11 +64,14 @@ export function addJobsCommands (program: Command): void {
       '\nA flow looks like this:\n' +
         '  {"tube": "zip", "body": {"album": 7}, "keep": "1h",\n' +
         '   "children": [{"tube": "resize", "body": {"file": "cat.png"}}]}\n' +
-        `Each job may have priority, delay, ttr, ${optionNames.slice(0, -1).join(', ')} and ${optionNames.at(-1)}, ` +
+        `Each job may have priority, delay, ttr, retries, backOff, ${optionNames.slice(0, -1).join(', ')} and ${
+          optionNames.at(-1)
+        }, ` +
         'as the flags of put. ' +
-        'The keepFailed of the root is the default for all jobs. A body that is a string is ' +
+        "A job's key and priority are the defaults for its children, and the root's keepFailed for all jobs. " +
+        'A body that is a string is ' +
         'stored without its quotes, and any other as typed, without its white space. The root may have ' +
-        'idempotencyKey, and "onChildFailure": "run" to let parents ignore buried children.'
+        'idempotencyKey with keep, and "onChildFailure": "run" to let parents ignore buried children.'
     )
   add(
     'wait <ids...>',
@@ -69,10 +80,9 @@ export function addJobsCommands (program: Command): void {
     async (session, flags, ids) => await (await import('./jobs-wait-command.ts')).waitForJobs(session, flags, ids)
   )
     .option('--wait-timeout <duration>', 'longest wait; 0: do not wait (default: no limit)')
-    .option('--require-result', 'fail instead of warning if a job is done, but its result was dropped or not kept')
     .addHelpText(
       'after',
-      '\nOnly a job that was put with --keep has a result. The command fails unless all jobs are done. ' +
+      '\nThe jobs must have been put with --keep. The command fails unless all are done and have their results. ' +
         'Once it has reached the brokers, it waits through their outages.'
     )
   add(
@@ -100,13 +110,14 @@ export function addJobsCommands (program: Command): void {
   add(
     'stats [tube]',
     'count the jobs of all tubes, or of one',
-    ['stats', 'stats emails --json'],
+    ['stats', 'stats emails --json', 'stats emails --key anna'],
     async (session, flags, [tube]) => await (await commands()).countJobs(session, flags, tube)
   )
+    .option(...keyOption)
     .addHelpText(
       'after',
       '\nWaiting counts the workers that wait for a job of the tube. Blocked jobs wait for their children, ' +
-        'failed ones for a buried descendant, and done ones are kept for their results.'
+        'and failed ones are buried or have a buried descendant. Done and cancelled jobs count while they are kept.'
     )
   add('peek <job-or-tube>', 'show a job by its id, or the next jobs of a tube, without reserving them', [
     'peek 17',
@@ -114,17 +125,22 @@ export function addJobsCommands (program: Command): void {
     'peek emails --idempotency-key welcome-anna',
     'peek emails --state buried --count 100'
   ], async (session, flags, [name]) => await (await commands()).peekJobs(session, flags, name!))
-    .option(
-      '--state <state>',
-      'only jobs of the tube that are ready, delayed, reserved, buried, blocked, failed or done'
-    )
+    .option(...stateOption)
     .option('--count <n>', 'maximum number of jobs per state or of children, up to 1000 (default: 20)')
     .option(...idempotencyKeyOption)
+  add('list <tube>', 'list the jobs of a tube by id, in any state; with --json, one per line', [
+    'list emails',
+    'list emails --state failed --key anna --json'
+  ], async (session, flags, [tube]) => await (await lists()).listJobs(session, flags, tube!))
+    .option(...stateOption)
+    .option(...keyOption)
+    .option('--count <n>', 'maximum number of jobs (default: all)')
   add('search <tube> <text>', 'find the unfinished jobs whose body or last error contains a text, in any case', [
     'search emails anna@example.com',
     'search emails timeout --state buried --count 100'
-  ], async (session, flags, [tube, text]) => await (await commands()).searchJobs(session, flags, tube!, text!))
-    .option('--state <state>', 'only jobs that are ready, delayed, reserved, buried, blocked or failed')
+  ], async (session, flags, [tube, text]) => await (await lists()).searchJobs(session, flags, tube!, text!))
+    .option(...stateOption)
+    .option(...keyOption)
     .option('--count <n>', 'maximum number of jobs, up to 1000 (default: 20)')
   add(
     'cancel <ids...>',
@@ -144,10 +160,11 @@ export function addJobsCommands (program: Command): void {
   add(
     'empty <tube>',
     'cancel all jobs of a tube that are not running',
-    ['empty reminders', 'empty reminders --state buried'],
+    ['empty reminders', 'empty reminders --state failed', 'empty reminders --key anna'],
     async (session, flags, [tube]) => await (await import('./jobs-empty-command.ts')).emptyTube(session, flags, tube!)
   )
-    .option('--state <state>', 'only jobs that are ready, delayed, blocked or buried')
+    .option('--state <state>', 'only jobs that are ready, delayed, blocked, buried or failed; failed includes buried')
+    .option(...keyOption)
     .addHelpText('after', "\nThe jobs' flows are cancelled too. Running jobs, results, schedules and limits stay.")
   add('kick <tube...>', 'make the buried jobs of tubes ready again', [
     'kick emails',
@@ -159,7 +176,7 @@ export function addJobsCommands (program: Command): void {
   byWorker(
     add(
       'delete <ids...>',
-      'delete jobs',
+      'delete jobs, also kept ones that have ended, which frees their idempotency keys',
       ['delete 17 18', `delete 17 --token 3141592653589793 --result '{"sent":true}'`],
       async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'delete', ids)
     )
@@ -225,6 +242,7 @@ export function addJobsCommands (program: Command): void {
     'pause emails',
     'pause emails 5m'
   ], async (session, flags, [tube, duration]) => await (await commands()).pauseTube(session, flags, tube!, duration))
+    .option('--force', 'pause a tube that is not known yet, until it is resumed')
   add(
     'resume <tube>',
     'end the pause of a tube, as a duration of 0 does',

@@ -4,10 +4,12 @@ import { bufferOf } from '../../base/buffers.ts'
 import { endlessPauseMs } from '../../protocol/domain/job-bounds.ts'
 import { type FieldName, fieldsFrom } from '../../protocol/domain/job-fields.ts'
 import { formatBytes } from '../../base/text/units.ts'
-import { tickOfRunKey } from '../../protocol/domain/schedules/timing.ts'
+import { type RecordCounts, recordCounts } from '../../protocol/domain/record-states.ts'
 import type { ClaimedJob, SeenJob, TubeCounts } from '../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
 import { limitsAsText } from '../../client/jobs/tube-limits.ts'
+import { recordOfClaimed, recordOfSeen, shownCounts, stateOfStatus } from '../../jobs/broker/shown-jobs.ts'
+import type { RawJobRecord } from '../../jobs/job-record.ts'
 import { bytesAsJson } from '../terminal/output.ts'
 import { plural, tableText } from '../terminal/table.ts'
 import { spanAsText } from '../terminal/times.ts'
@@ -25,22 +27,24 @@ const heldTexts = {
   pause: ''
 } as const
 
+const countColumns = Object.fromEntries(
+  (['ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed', 'done', 'cancelled'] as const)
+    .map(state => [state, (counts: RecordCounts) => counts[state]])
+)
+
+export const countsAsText = (counts: RecordCounts & { readonly key: string }): string =>
+  tableText([counts], { key: ({ key }) => key, ...countColumns })
+
 export const tubesAsText = (tubes: readonly TubeCounts[], nowMs: number): string =>
-  tableText(tubes, {
+  tableText(tubes.map(tube => ({ ...tube, ...shownCounts(recordCounts(tube)) })), {
     tube: tube => tube.name,
-    ready: tube => tube.ready,
-    delayed: tube => tube.delayed,
-    reserved: tube => tube.reserved,
-    buried: tube => tube.buried,
-    blocked: tube => tube.blocked,
-    failed: tube => tube.failed,
-    done: tube => tube.done,
+    ...countColumns,
     waiting: tube => tube.waiting,
     'paused until': ({ pauseLeftMs }) => pauseLeftMs === 0 ? notPaused : pauseAsText(pauseLeftMs, nowMs),
     limits: ({ limits }) => limits === null ? '' : limitsAsText(limits),
     'held by': ({ heldBy }) => heldBy === undefined ? '' : heldTexts[heldBy],
     size: ({ bytes }) => formatBytes(bytes)
-  }, ['blocked', 'failed', 'done', 'limits', 'held by', 'size'])
+  }, ['blocked', 'failed', 'done', 'cancelled', 'limits', 'held by', 'size'])
 
 export const keysAsText = ({ busiestKeys, keys }: TubeCounts): string => tableText(busiestKeys, {
   [keys > busiestKeys.length ? `busiest of ${keys} keys` : 'key']: ({ key }) => key,
@@ -49,10 +53,9 @@ export const keysAsText = ({ busiestKeys, keys }: TubeCounts): string => tableTe
 })
 
 export function tubeAsJson (tube: TubeCounts): object {
-  const { name, ready, delayed, reserved, buried, blocked, failed, done, waiting, pauseLeftMs } = tube
-  const { limits, heldBy = null, keys, keysAtLimit, busiestKeys, bytes } = tube
-  const counts = { ready, delayed, reserved, buried, blocked, failed, done, waiting }
-  return { tube: name, ...counts, pauseLeftMs, limits, heldBy, keys, keysAtLimit, busiestKeys, bytes }
+  const { name, waiting, pauseLeftMs, limits, heldBy = null, keys, keysAtLimit, busiestKeys, bytes, attempts } = tube
+  const counts = { ...shownCounts(recordCounts(tube)), waiting }
+  return { tube: name, ...counts, pauseLeftMs, limits, heldBy, keys, keysAtLimit, busiestKeys, bytes, attempts }
 }
 
 /** Formats the end of a pause, and the time until then. */
@@ -63,24 +66,25 @@ export const jobsAsText = (jobs: readonly SeenJob[], nowMs: number): string =>
   tableText(jobs, {
     id: job => job.id,
     state: stateAsText,
-    age: job => ageAsText(job, nowMs),
+    age: job => ageAsText(job.putMs || job.createdMs, nowMs),
     attempts: job => job.attempts,
     priority: job => job.priority,
     key: job => job.key,
     parent: job => job.parent || '',
-    size: job => formatBytes(job.body.length),
-    [jobs[0]?.state === 'done' ? 'result' : 'body']: job => job.resultDropped ? '(dropped)' : bodyAsText(job.body),
-    'last error': job => beginningOf(job.lastError)
-  }, ['key', 'parent', 'last error'])
+    size: job => formatBytes(recordOfSeen(job).body?.length ?? 0),
+    body: job => bodyAsText(recordOfSeen(job).body),
+    result: job => job.resultDropped ? '(dropped)' : bodyAsText(recordOfSeen(job).result),
+    error: job => beginningOf(job.lastError)
+  }, ['key', 'parent', 'result', 'error'])
 
 export const childrenAsText = (children: readonly JobStatus[]): string =>
   tableText(children, {
     child: job => job.id,
     tube: job => job.tube,
-    state: job => job.state === 'done' ? job.verdict : job.state,
-    result: job => job.resultDropped ? '(dropped)' : job.result ? bodyAsText(job.result) : '',
-    'last error': job => beginningOf(job.lastError ?? '')
-  }, ['result', 'last error'])
+    state: stateOfStatus,
+    result: job => job.resultDropped ? '(dropped)' : bodyAsText(job.result),
+    error: job => beginningOf(job.lastError ?? '')
+  }, ['result', 'error'])
 
 /** Has an entry for each option, so that a new one cannot be forgotten. The key stands with the job's other names. */
 const optionFacts = ({ keepFailedMs }: SeenJob): Record<Exclude<FieldName, 'key'>, string[]> => ({
@@ -90,34 +94,43 @@ const optionFacts = ({ keepFailedMs }: SeenJob): Record<Exclude<FieldName, 'key'
 
 /** Formats a job's summary, last error and progress. Its body or result is included only if it is text. */
 export function jobAsText (job: SeenJob, nowMs: number): string[] {
-  const { id, tube, priority, ttrMs, attempts, key, parent, body, lastError, stack, progress, debounceId } = job
+  const { id, tube, priority, ttrMs, attempts, key, parent, lastError, stack, progress, debounceId } = job
+  const { body, result, schedule, putMs, startMs, endMs } = recordOfSeen(job)
+  const times = Object.entries({ put: putMs, started: startMs, ended: endMs })
   const facts = [
     `job ${id}`,
     `tube ${tube}`,
     stateAsText(job),
-    `put ${ageAsText(job, nowMs)} ago`,
+    ...times.flatMap(([event, ms]) => ms === undefined ? [] : `${event} ${ageAsText(ms, nowMs)} ago`),
     plural(attempts, 'attempt'),
     `priority ${priority}`,
     `time to run ${spanAsText(ttrMs)}`,
+    ...job.retries < 0 ? [] : [`retries ${job.retries}`],
+    ...job.backOffMs < 0 ? [] : [`back-off ${spanAsText(job.backOffMs)}`],
     ...key === '' ? [] : [`key ${key}`],
-    ...job.runKey === '' ? [] : [`schedule ${tickOfRunKey(job.runKey).name}`],
+    ...schedule === undefined ? [] : [`schedule ${schedule.name}`],
     ...job.ownId === '' ? [] : [`idempotency key ${job.ownId}`],
     ...debounceId === '' ? [] : [`debounce id ${debounceId}`],
     ...Object.values(optionFacts(job)).flat(),
     ...parent === 0 ? [] : [`parent ${parent}`],
-    job.resultDropped ? 'result dropped' : `${job.state === 'done' ? 'result ' : ''}${formatBytes(body.length)}`
+    body === undefined ? 'body not kept' : formatBytes(body.length),
+    ...job.resultDropped ? ['result dropped'] : []
   ]
   return [
     facts.join('  '),
-    ...lastError === '' ? [] : [`last error: ${lastError}`],
+    ...lastError === '' ? [] : [`error: ${lastError}`],
     ...stack === '' ? [] : stack.trimEnd().split(/\r?\n/).map(line => `  | ${line.replaceAll('\t', '    ')}`),
     ...progress === null ? [] : [`progress: ${bodyAsText(progress)}`],
-    ...isUtf8(body) ? linesOf(body) : ['  (no text; see it with --json)']
+    ...linesOf(body),
+    ...result === undefined ? [] : ['result:', ...linesOf(result)]
   ]
 }
 
-const linesOf = (body: Uint8Array): string[] =>
-  body.length === 0 ? [] : bufferOf(body).toString().replace(/\n$/, '').split('\n').map(line => `  ${line}`)
+function linesOf (body: Uint8Array | undefined): string[] {
+  if (!body?.length) return []
+  if (!isUtf8(body)) return ['  (no text; see it with --json)']
+  return bufferOf(body).toString().replace(/\n$/, '').split('\n').map(line => `  ${line}`)
+}
 
 function stateAsText ({ state, remainingMs, holdsKey, outcome, unfinishedChildren, children }: SeenJob): string {
   switch (state) {
@@ -140,58 +153,60 @@ function stateAsText ({ state, remainingMs, holdsKey, outcome, unfinishedChildre
 }
 
 /** The age is clamped to 0, because the clocks of the broker and of this machine may differ. */
-const ageAsText = ({ createdMs }: SeenJob, nowMs: number): string => spanAsText(Math.max(0, nowMs - createdMs))
+const ageAsText = (ms: number, nowMs: number): string => spanAsText(Math.max(0, nowMs - ms))
 
-export const bodyAsText = (body: Uint8Array): string =>
-  isUtf8(body) ? beginningOf(bufferOf(body).toString()) : '(no text)'
+export const bodyAsText = (body: Uint8Array | undefined): string =>
+  body === undefined ? '' : isUtf8(body) ? beginningOf(bufferOf(body).toString()) : '(no text)'
 
 function beginningOf (text: string): string {
   const beginning = bodyBeginning.exec(text)![0]
   return beginning.length < text.length ? `${beginning}…` : text
 }
 
-/** Formats an inspected job for --json, omitting unset fields. A done job has `result` instead of `body`. */
+/** Formats an inspected job for --json, omitting unset fields. */
 export function seenAsJson (job: SeenJob): object {
-  const { state, remainingMs, createdMs, outcome, onChildFailure, progress } = job
+  const { remainingMs, createdMs, outcome, onChildFailure } = job
   return {
-    ...jobAsJson(job, state === 'done' ? 'result' : 'body'),
-    ...job.resultDropped && { result: undefined },
-    state,
+    ...jobAsJson(job, recordOfSeen(job)),
     remainingMs,
     holdsKey: job.holdsKey || undefined,
     created: new Date(createdMs),
     ...fieldsFrom(({ field }) => job[field]),
     ownId: job.ownId || undefined,
-    debounceId: job.debounceId || undefined,
-    parent: job.parent || undefined,
     onChildFailure,
     outcome,
     resultDropped: job.resultDropped || undefined,
-    lastError: job.lastError || undefined,
-    stack: job.stack || undefined,
-    ...progress !== null && bytesAsJson('progress', progress)
+    lastError: job.lastError || undefined
   }
 }
 
-/** A UTF-8 body is shown as text, and any other body in base64 as `bodyBase64`. */
+/** Formats a job's record. Bytes that are UTF-8 are shown as text, and others in base64, as in `bodyBase64`. */
 export const jobAsJson = (
-  { id, tube, priority, ttrMs, attempts, key, runKey, body }: ClaimedJob,
-  name = 'body'
+  job: ClaimedJob,
+  { body, result, progress, ...record }: RawJobRecord = recordOfClaimed(job)
 ): object => ({
-  id,
-  tube,
-  priority,
-  ttrMs,
-  attempts,
-  key: key || undefined,
-  runKey: runKey || undefined,
-  ...bytesAsJson(name, body)
-})
-
-export const statusAsJson = ({ result, progress, resultDropped, isGone, ...job }: JobStatus): object => ({
-  ...job,
-  isGone: isGone || undefined,
-  resultDropped: resultDropped || undefined,
+  ...record,
+  tube: job.tube,
+  ttrMs: job.ttrMs,
+  retries: job.retries < 0 ? undefined : job.retries,
+  backOffMs: job.backOffMs < 0 ? undefined : job.backOffMs,
+  runKey: job.runKey || undefined,
+  ...body !== undefined && bytesAsJson('body', body),
   ...result !== undefined && bytesAsJson('result', result),
   ...progress !== undefined && bytesAsJson('progress', progress)
 })
+
+export function statusAsJson (status: JobStatus): object {
+  const { result, progress, resultDropped, isGone, ...job } = status
+  return {
+    ...job,
+    topic: job.tube,
+    state: stateOfStatus(status),
+    error: job.lastError,
+    isResultDropped: resultDropped || undefined,
+    isGone: isGone || undefined,
+    resultDropped: resultDropped || undefined,
+    ...result !== undefined && bytesAsJson('result', result),
+    ...progress !== undefined && bytesAsJson('progress', progress)
+  }
+}

@@ -5,7 +5,7 @@ import { JobClient } from '../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
 import { startTimer } from '../../client/timers.ts'
 import type { ClientRun } from '../client-command.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, notFoundError } from '../failure.ts'
 import { printJson, printNote } from '../terminal/output.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
 import { buriedAdvice } from './buried-descendant.ts'
@@ -29,6 +29,12 @@ export const waitForJobs: ClientRun<JobsFlags> = async ({ cluster, lastingCluste
   const ids = parseJobIds(names)
   const waitMs = flags.waitTimeout === undefined ? Infinity : parseJobSpan('--wait-timeout', flags.waitTimeout)
   const client = new JobClient(waitMs === 0 ? cluster : lastingCluster())
+  // Such a job vanishes when it ends, so a wait would succeed only if it began in time.
+  for (const id of ids) {
+    if (await client.dropsResult(id)) {
+      throw notFoundError(`job ${id} was put without --keep, so its end is not stored; put it with --keep 1h`)
+    }
+  }
   const settled = waitMs === 0 ? [] : await settle(client, ids, waitMs)
   const open = ids.filter((_id, index) => settled[index] === undefined)
   const read = (await client.statuses(open)).values()
@@ -41,9 +47,7 @@ export const waitForJobs: ClientRun<JobsFlags> = async ({ cluster, lastingCluste
       if (result !== undefined || jobs.length > 1) process.stdout.write(Buffer.concat([result ?? Buffer.of(), newline]))
     }
   }
-  const { requireResult = false } = flags
-  if (!requireResult) { for (const job of jobs.filter(hasLostResult)) printNote(whyNoResult(job, cluster.isSecured)) }
-  const left = jobs.filter(job => job.verdict !== 'done' || (requireResult && hasLostResult(job)))
+  const left = jobs.filter(job => job.verdict !== 'done' || job.resultDropped || job.isGone)
   if (left.length === 0) return
   const explain = async (job: JobStatus): Promise<string> =>
     whyNoResult(job, cluster.isSecured) + (job.state === 'failed' ? await buriedAdvice(client, job.id, config) : '')
@@ -81,9 +85,6 @@ async function settle (
   }
 }
 
-const hasLostResult = ({ verdict, resultDropped, isGone }: JobStatus): boolean =>
-  verdict === 'done' && (resultDropped || isGone)
-
 function whyNoResult ({ id, state, verdict, progress, lastError, isGone }: JobStatus, isSecured: boolean): string {
   const cause = lastError === undefined ? '' : ` (${lastError})`
   switch (verdict) {
@@ -97,7 +98,9 @@ function whyNoResult ({ id, state, verdict, progress, lastError, isGone }: JobSt
     case 'buried':
       return `job ${id} is buried${cause}`
     case 'done':
-      return `job ${id} is done, but its result ${isGone ? 'was not kept; put it with --keep' : 'could not be stored'}`
+      return `job ${id} is done, but its result ${
+        isGone ? 'was not kept; put it with --keep' : 'could not be stored, or was evicted'
+      }`
     case 'pending':
       return `job ${id} is still ${state}${progress === undefined ? '' : `, with the progress ${bodyAsText(progress)}`}`
   }

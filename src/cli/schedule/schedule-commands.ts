@@ -52,6 +52,8 @@ export interface ScheduleFlags extends ClientFlags, Readonly<Partial<Record<Opti
   readonly header?: readonly string[]
   readonly priority?: string
   readonly ttr?: string
+  readonly retries?: string
+  readonly backOff?: string
   readonly flow?: string
 }
 
@@ -59,7 +61,7 @@ type Place = { readonly tube: string } | { readonly topic: string, readonly part
 
 const topicFlags = ['partition', 'header'] as const
 /** The options of a job, without `key`, which a message has too. */
-const ownOptions = optionNames.filter(name => name !== 'key')
+const ownOptions = ['retries', 'backOff', ...optionNames.filter(name => name !== 'key')] as const
 const tubeFlags = ['overlap', 'priority', 'ttr', ...ownOptions] as const
 /** The flags that cannot be combined with --flow, because the flow's JSON file describes its jobs itself. */
 const jobFlags = ['topic', 'message', 'key', 'priority', 'ttr', ...ownOptions] as const

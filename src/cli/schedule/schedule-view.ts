@@ -8,6 +8,7 @@ import type { JobStatus } from '../../client/jobs/job-status.ts'
 import type { JobSchedule, ScheduledJob } from '../../client/schedules/job-schedules.ts'
 import type { Schedule, ScheduleWithMessage } from '../../client/schedules/schedule.ts'
 import { childTrees, type Tree } from '../../client/schedules/scheduled-flow.ts'
+import { stateOfStatus } from '../../jobs/broker/shown-jobs.ts'
 import { bytesAsJson, contentAsJson } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
 
@@ -39,7 +40,7 @@ export function scheduleAsLines (schedule: AnySchedule, nowMs: number): string[]
 
 /** Formats schedules as a table. `jobs` has the status of the job that each schedule's last run has put. */
 export function schedulesAsText (schedules: readonly AnySchedule[], jobs: readonly JobStatus[], nowMs: number): string {
-  const states = new Map(jobs.filter(({ state }) => state !== 'unknown').map(({ id, state }) => [id, state]))
+  const states = new Map(jobs.filter(({ state }) => state !== 'unknown').map(job => [job.id, stateOfStatus(job)]))
   const hasOwners = schedules.some(({ owner }) => owner !== undefined)
   const ownerCell = (text: string): string[] => hasOwners ? [text] : []
   const table = new Table(['name', 'to', 'ticks', 'next runs', 'last run', 'dropped', ...ownerCell('owner')])
@@ -95,6 +96,8 @@ function optionsText (
   return [
     `priority ${priority}`,
     ...Object.entries(texts).flatMap(([name, text]) => text ? `${words(name).join(' ')} ${text}` : []),
+    ...job.retries === undefined ? [] : [`retries ${job.retries}`],
+    ...job.backOffMs === undefined ? [] : [`back-off ${exactDuration(job.backOffMs)}`],
     ...flow?.onChildFailure === 'run' ? ['runs even if children fail'] : []
   ].join(', ')
 }

@@ -2,7 +2,7 @@ import t from 'tap'
 import { parseFlow } from '../../../src/cli/jobs/flow-file.ts'
 
 const flow = `{
-  "tube": "refund", "idempotencyKey": 1541815603606036481, "priority": 5.0,
+  "tube": "refund", "idempotencyKey": 1541815603606036481, "keep": 0, "priority": 5.0,
   "body": { "order": 1541815603606036481, "amount": 1.0, "10": "é", "2": [] },
   "children": [{ "tube": "a", "body": "a \\"text\\"" }, { "tube": "a", "body": null }, { "tube": "a" }]
 }
@@ -20,6 +20,12 @@ t.test('bodies and ids stay as typed, however the file was saved', async t => {
     ])
     t.hasStrict(jobs.at(-1), { uniqueId: '1541815603606036481', priority: 5 })
   }
+})
+
+t.test('children inherit the key and the priority', async t => {
+  const children = [{ tube: 'a' }, { tube: 'a', key: 'ben', priority: 1024 }]
+  const jobs = parseFlow(Buffer.from(JSON.stringify({ tube: 'a', key: 'anna', priority: 5, children })))
+  t.same(jobs.map(({ key, priority }) => [key, priority]), [['anna', 5], ['ben', 1024], ['anna', 5]])
 })
 
 t.test('an option that is null counts as absent', async t => {

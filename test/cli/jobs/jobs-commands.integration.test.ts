@@ -82,7 +82,7 @@ t.test('jobs that are not shown are counted', async t => {
   await put('several', 'd', '--delay', '1h')
   const peeked = await run('peek', 'several', '--count', '1', '--json')
   t.match(JSON.parse(peeked.stdout).map(({ body }: { body: string }) => body), ['a', 'd'])
-  t.match(peeked.stderr, /^there are 2 more; see up to 1000 of each state with --count N\n$/)
+  t.match(peeked.stderr, /^there are 2 more; see all with: .*jobs list several/)
   t.match(await run('peek', 'several', '--state', 'ready'), { code: 0, stderr: '' })
 })
 
@@ -132,14 +132,15 @@ t.test('a file from a Windows editor gives the same jobs', async t => {
   t.equal((await run('reserve', 'notepad', '--count', '10', '--wait-timeout', '0')).stdout, 'a\n\nb\rc\n')
 })
 
-t.test('a job with an own id is put once', async t => {
-  const id = await put('orders', 'x', '--idempotency-key', 'order 17')
-  t.match(await run('put', 'orders', 'y', '--idempotency-key', 'order 17'), {
+t.test('a job with an idempotency key is put once', async t => {
+  const order = ['orders', 'x', '--idempotency-key', 'order 17', '--keep', '1h']
+  const id = await put(...order)
+  t.match(await run('put', ...order), {
     code: 0,
     stdout: `${id}\n`,
     stderr: `job ${id} already has the idempotency key order 17; no new job was put\n`
   })
-  t.match(await run('put', 'orders', 'y', '--idempotency-key', 'order 17', '--json'), {
+  t.match(await run('put', ...order, '--json'), {
     code: 0,
     stdout: `{"id":${id},"isNew":false}\n`,
     stderr: ''
@@ -210,7 +211,7 @@ t.test('wrong words are explained', async t => {
     [['put', 'x', 'text', '--ttr', '0'], /--ttr: "0" is not allowed; allowed: a duration from 1ms to 3650d/],
     [['put', 'x', 'text', '--delay', '3651d'], /--delay: "3651d" is not allowed; allowed: a duration from 0 to 3650d/],
     [
-      ['put', 'x', 'text', '--idempotency-key', 'ä'.repeat(128)],
+      ['put', 'x', 'text', '--idempotency-key', 'ä'.repeat(128), '--keep', '0'],
       /--idempotency-key: ".*" is not allowed; allowed: a text of 1 to 255 bytes/
     ],
     [['put', '', 'text'], /"" is not a valid tube name; allowed: 1 to 200 bytes/],
@@ -220,7 +221,7 @@ t.test('wrong words are explained', async t => {
     [['reserve', 'x', '--then', 'release', '--count', '2'], /the same job would come again/],
     [
       ['peek', 'x', '--state', 'lost'],
-      /--state: "lost" is not allowed; allowed: ready, delayed, reserved, buried, blocked/
+      /--state: "lost" is not allowed; allowed: delayed, blocked, ready, reserved, buried/
     ],
     [['delete', 'x'], /"x" is not a job id like 17/],
     [['release', '17'], /this needs the token of the reservation; use --token TOKEN/],
@@ -253,13 +254,13 @@ t.test('a script puts a flow, works on it and waits for its result', async t => 
     'windows.json': Buffer.from(`\uFEFF${flow}\r\n`, 'utf16le'),
     'misspelt.json': JSON.stringify({ tube: 'unput', children: [{ tube: 'unput', prority: 1 }] }),
     'topic.json': JSON.stringify({ topic: 'unput' }),
-    'long.json': JSON.stringify({ tube: 'unput', children: [{ tube: 'unput', keep: '8d' }] })
+    'long.json': JSON.stringify({ tube: 'unput', children: [{ tube: 'unput', keep: '31d' }] })
   })
   t.match(await run('put-flow', `${folder}/misspelt.json`), {
     code: 2,
     stderr: /children\[0\]\.prority .* mean priority/
   })
-  t.match(await run('put-flow', `${folder}/long.json`), { code: 2, stderr: /children\[0\]\.keep: "8d" .* to 7d/ })
+  t.match(await run('put-flow', `${folder}/long.json`), { code: 2, stderr: /children\[0\]\.keep: "31d" .* to 30d/ })
   t.match(await run('put-flow', `${folder}/topic.json`), { code: 2, stderr: /the fields are tube, body/ })
   t.match(await run('stats', 'unput'), { code: 4 })
   const id = (await run('put-flow', `${folder}/windows.json`)).stdout.trim()
@@ -275,7 +276,7 @@ t.test('a script puts a flow, works on it and waits for its result', async t => 
   await run('touch', ...reservation, '--progress', '50 %')
   t.match(
     (await run('peek', String(child.id))).stdout,
-    /parent \d+ .*\nlast error: too.+dark\nprogress: 50 %\n {2}cat\n$/
+    /parent \d+ .*\nerror: too.+dark\nprogress: 50 %\n {2}cat\n$/
   )
   t.match(await run('delete', String(child.id), '--result', 'x'), { code: 2, stderr: /needs the token/ })
   await run('delete', ...reservation, '--result', 'small cat')
@@ -284,7 +285,7 @@ t.test('a script puts a flow, works on it and waits for its result', async t => 
   t.match(await run('reserve', 'zip', '--result', 'album.zip'), { stdout: '{"album":7}\n' })
   t.same(await run('wait', id), { code: 0, stdout: 'album.zip\n', stderr: '' })
   t.match(JSON.parse((await run('peek', id, '--json')).stdout), { state: 'done', result: 'album.zip' })
-  t.match(await run('delete', id), { code: 7, stderr: /has already completed/ })
+  t.match(await run('bury', id), { code: 7, stderr: /has already completed/ })
   t.match(await run('wait', id, '99999'), {
     code: 4,
     stdout: 'album.zip\n\n',
@@ -293,7 +294,11 @@ t.test('a script puts a flow, works on it and waits for its result', async t => 
 })
 
 t.test('a failed flow points to its buried job', async t => {
-  const flow = { tube: 'top', children: [{ tube: 'middle' }, { tube: 'middle', children: [{ tube: 'leaf' }] }] }
+  const flow = {
+    tube: 'top',
+    keep: '1h',
+    children: [{ tube: 'middle' }, { tube: 'middle', children: [{ tube: 'leaf' }] }]
+  }
   const id = (await run('put-flow', `${t.testdir({ 'flow.json': JSON.stringify(flow) })}/flow.json`)).stdout.trim()
   const leaf = JSON.parse((await run('reserve', 'leaf', '--then', 'bury', '--json')).stdout).id
   const stderr = new RegExp(`job ${leaf} of tube leaf is buried, .*jobs kick --id ${leaf} `)

@@ -18,7 +18,7 @@ export const otherCommands = listed(`
   broker, config check, config show, cluster status, top, alerts list, alerts rules, backup list, backup verify,
   backup compare, topic list, topic describe, list-topics, describe-topic, group list, group describe, group keys,
   group settings, delay query, delay list, delay stats, delay why, jobs wait, jobs stats, jobs peek, jobs search,
-  schedule list, schedule show, dlq list, dlq show, transactions list, transactions describe, half list, ordered list,
+  jobs list, schedule list, schedule show, dlq list, dlq show, transactions list, transactions describe, half list, ordered list,
   ordered describe, security status, whoami, user list, acl list, acl why, quota list, quota use, profile list,
   bench produce, bench consume, bench latency, bench jobs, bench capacity, bench scaling, log inspect, log give-up,
   completion`)
@@ -36,7 +36,7 @@ const filled = [...fresh, 'produce old a --partition 0 --count 3', 'produce old 
 const group = 'group reset-offsets billing --topic orders --to-earliest --execute'
 const share = 'group reset-offsets mailers --share --topic orders --to-earliest --execute'
 const delayed = 'delay send orders a --delay 1h --delay-name late --key anna --replace --json'
-const job = ['jobs empty mail', 'jobs put mail a --idempotency-key known --json']
+const job = ['jobs empty mail', 'jobs put mail a --idempotency-key known --keep 0 --json']
 const reserved = ['jobs empty work', 'jobs put work a', 'jobs reserve work --then keep --json']
 const schedules = [
   'schedule set daily --topic orders --partition 1 --every 1d',
@@ -117,7 +117,7 @@ export const rows: readonly Row[] = [
   row('delay reschedule --topic orders --delay-name late --at 2026-01-01', delayed),
 
   row(
-    'jobs put mail a --priority 1 --delay 1h --ttr 1m --idempotency-key first --key k --keep 1h --keep-failed 1h',
+    'jobs put mail a --priority 1 --delay 1h --ttr 1m --idempotency-key first --key k --keep 1h --keep-failed 1h --retries 1 --back-off 1s',
     'jobs empty mail'
   ),
   row('jobs put mail --file lines.txt --whole --debounce-id d --delay 1h'),
@@ -126,7 +126,7 @@ export const rows: readonly Row[] = [
   row('jobs reserve mail --wait-timeout 0 --then bury --error e --stack s', ...job),
   row('jobs cancel ID', ...job),
   row('jobs cancel mail --idempotency-key known', ...job),
-  row('jobs empty mail --state delayed', ...job, 'jobs put mail a --delay 1h'),
+  row('jobs empty mail --state delayed --key k', ...job, 'jobs put mail a --delay 1h --key k'),
   row('jobs kick mail --count 1', ...job, 'jobs reserve mail --then bury'),
   row('jobs delete ID --token TOKEN --result r', ...reserved),
   row('jobs bury ID --token TOKEN --error e --stack s', ...reserved),
@@ -136,13 +136,14 @@ export const rows: readonly Row[] = [
     'jobs limit slow --concurrency 2 --key-concurrency 2 --rate 9/1s --burst 2 --key-rate 9/1s --key-burst 2 --attempts 2'
   ),
   row('jobs pause slow 1h', 'jobs put slow a'),
-  row('jobs resume slow', 'jobs pause slow'),
+  row('jobs pause new --force', 'jobs pause new --force', 'jobs resume new'),
+  row('jobs resume slow', 'jobs pause slow --force'),
 
   row(
     "schedule set daily --topic orders --partition 1 --message a --cron '0 9 * * *' --time-zone UTC --window 1h --missed skip --key k --header h=v"
   ),
   row(
-    'schedule set daily --tube mail --every 1d --every-offset 1h --overlap skip --priority 1 --ttr 1m --keep 1h --keep-failed 1h'
+    'schedule set daily --tube mail --every 1d --every-offset 1h --overlap skip --priority 1 --ttr 1m --keep 1h --keep-failed 1h --retries 1 --back-off 1s'
   ),
   row('schedule set nested --flow flow.json --every 1d'),
   ...['pause', 'resume', 'trigger', 'delete'].flatMap(verb => [

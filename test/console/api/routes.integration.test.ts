@@ -406,7 +406,7 @@ t.test('a job tells what went wrong, and survives a worker that leaves', async t
   await ok(`POST ${tube}/reserve`)
   const { items: [{ token }] } = await ok(`POST ${tube}/reserve?wait=30s`)
   await ok(`POST /jobs/${id}/bury?token=${token}&error=${encodeURIComponent('<b>\n' + '€'.repeat(100))}`)
-  t.equal((await ok(`GET /jobs/${id}`)).lastError, '<b>\n' + '€'.repeat(84))
+  t.equal((await ok(`GET /jobs/${id}`)).error, '<b>\n' + '€'.repeat(84))
   t.same(codes(await ok(`GET /jobs/${id}`)), ['buried', 'crashed', 'failed'])
   t.has((await ok('GET /tubes')).items, [{ name: nasty, buried: 1 }])
   t.same(await ok(`POST ${tube}/kick`), { executed: true, count: 1 })
@@ -510,7 +510,8 @@ t.test('a job is found and cancelled, and its worker is told', async t => {
 })
 
 t.test('jobs are paused, debounced and searched, and keep a stack trace', async t => {
-  await ok('POST /tubes/index/pause')
+  t.match((await api('POST /tubes/index/pause')).json, { status: 404, detail: /force=true/ })
+  await ok('POST /tubes/index/pause?force=true')
   await ok('PUT /tubes/index/limits', { rate: 9, per: '1d' })
   t.has(await ok('GET /tubes/index'), { isPauseEndless: true, limits: { perMs: 86_400_000, isStrict: true } })
   for (const body of ['draft 1', 'draft 2']) await ok('POST /tubes/index/jobs?debounceId=page&keepFailed=1h', body)
@@ -523,12 +524,11 @@ t.test('jobs are paused, debounced and searched, and keep a stack trace', async 
   const { items: [{ id, token }] } = await ok('POST /tubes/index/reserve')
   await ok(`POST /jobs/${id}/bury?token=${token}&error=broken`, '€'.repeat(9000))
   t.equal((await ok(`GET /jobs/${id}`)).stack, '€'.repeat(1365))
-  for (const query of ['debounceId=a&idempotencyKey=a', 'keepFailed=0']) {
-    t.equal((await api(`POST /tubes/index/jobs?${query}`, 'x')).status, 400, query)
-  }
+  t.equal((await api('POST /tubes/index/jobs?debounceId=a&idempotencyKey=a&keep=0', 'x')).status, 400)
 
-  await ok('POST /flows', { tube: 'index', body: 'root', keepFailed: '1d', children: [{ tube: 'leaf' }] })
-  t.has((await ok('GET /tubes/leaf/jobs')).items, [{ keepFailedMs: 86_400_000 }])
+  const inherited = { key: 'anna', priority: 5 }
+  await ok('POST /flows', { tube: 'index', body: 'root', keepFailed: 0, ...inherited, children: [{ tube: 'leaf' }] })
+  t.has((await ok('GET /tubes/leaf/jobs')).items, [{ keepFailedMs: 1, ...inherited }])
   for (const [state, count] of [['blocked', 1], ['delayed', 0]]) {
     t.equal((await ok(`GET /tubes/index/search?text=root&state=${state}`)).items.length, count)
   }
@@ -587,6 +587,78 @@ t.test('a broker shows its threads, disk and settings', async t => {
   t.match((await api('GET /cluster/placement')).json, { rebalance: { left: 0 } })
   t.match((await api('POST /brokers/99/admit')).json, { status: 404 })
   t.match((await api(`POST /brokers/${id}/drain`, { dryRun: true })).json, { status: 409, detail: /no other broker/ })
+})
+
+t.test('the routes show the record of the library, and list jobs by state and key in pages', async t => {
+  const queue = client.jobs()
+  const put = async (query: string): Promise<number> => (await ok(`POST /tubes/tenants/jobs?keep=1h&${query}`, 'x')).id
+  const reserve = async (): Promise<any> => (await ok('POST /tubes/tenants/reserve')).items[0]
+  const [done, buried] = [await put('key=anna&idempotencyKey=first'), await put('key=anna&retries=0&backOff=5s')]
+  const [cancelled, delayed] = [await put('key=anna'), await put('key=anna&delay=1h')]
+  const first = await reserve()
+  t.match(first, { state: 'reserved', idempotencyKey: 'first', putMs: Number, retries: null })
+  await ok(`PUT /jobs/${done}/result?token=${first.token}`, 'sent')
+  const { token, retries, backOffMs } = await reserve()
+  t.strictSame([retries, backOffMs], [0, 5000])
+  await ok(`POST /jobs/${buried}/bury?token=${token}&error=full`)
+  await ok(`POST /jobs/${cancelled}/cancel`)
+  const others = [await put('key=ben'), await put('key=ben'), await put('key=ben&priority=0')]
+
+  for (const [state, id] of Object.entries({ done, buried, failed: buried, cancelled, delayed })) {
+    const { body, result, ...record } = (await queue.get(id))!
+    const shown = { ...record, body: { text: String(body) }, result: result ? { text: String(result) } : null }
+    t.hasStrict(await ok(`GET /jobs/${id}`), shown, state)
+    t.hasStrict(await ok(`GET /tubes/tenants/jobs?state=${state}&key=anna`), { items: [shown], total: 1 }, state)
+    t.has(await ok(`GET /jobs/${id}/status`), { state: record.state })
+  }
+  t.equal((await api(`GET /jobs/${done}/body`)).text, 'x')
+  const page = await ok('GET /tubes/tenants/jobs?key=ben&limit=2')
+  const last = await ok(`GET /tubes/tenants/jobs?key=ben&limit=2&cursor=${page.cursor}`)
+  t.same([[...page.items, ...last.items].map(({ id }) => id), last.cursor], [others, null])
+  t.equal((await api('GET /tubes/tenants/jobs?key=ben&cursor=wrong')).status, 400)
+  t.has((await ok('GET /tubes/tenants/jobs?state=ready&next&limit=1')).items, [{ id: others[2] }])
+  const counts = { delayed: 1, buried: 1, failed: 1, done: 1, cancelled: 1 }
+  t.has(await ok('GET /tubes/tenants/keys/anna'), { ...counts, ready: 0 })
+  t.has(await ok('GET /tubes/tenants'), { ...counts, ready: others.length })
+})
+
+t.test('an idempotency key needs keep, which its header sets to a day', async t => {
+  const withHeader = (key: string) => ({ headers: { 'Idempotency-Key': key } })
+  const put = async (body: string, key = 'k'): Promise<any> =>
+    (await api('POST /tubes/once/jobs', body, withHeader(key))).json
+  const refusal = { status: 400, detail: /idempotencyKey needs keep/ }
+  t.match((await api('POST /tubes/once/jobs?idempotencyKey=k', 'a')).json, refusal)
+  t.match((await api('POST /flows', { tube: 'once', idempotencyKey: 'k' })).json, refusal)
+  t.equal((await api('POST /tubes/once/jobs?idempotencyKey=other', 'a', withHeader('k'))).status, 400)
+  const { id } = await put('a')
+  await ok(`POST /jobs/${id}/finish?token=${(await ok('POST /tubes/once/reserve')).items[0].token}`)
+  t.has(await ok(`GET /jobs/${id}`), { state: 'done', keepMs: 86_400_000 })
+  t.same(await put('a', '"k"'), { id, isNew: false })
+  t.same(await ok('POST /flows', { tube: 'once', body: 'a' }, withHeader('k')), { id, isNew: false })
+  t.has(await put('b'), { status: 409, code: 'IDEMPOTENCY_KEY_USED' })
+  t.equal((await api('PATCH /jobs', { action: 'delete', ids: [id] })).status, 409)
+  await ok(`POST /jobs/${id}/delete`)
+  t.has(await put('b'), { isNew: true })
+})
+
+t.test('a wait fails unless the end and the result of its job are stored', async t => {
+  const jobs = new JobClient(cluster)
+  t.teardown(() => jobs.close())
+  const wait = async (id: number): Promise<object> => (await api(`GET /jobs/${id}/status?wait=60s`)).json
+  const [plain, kept] = [await ok('POST /tubes/awaited/jobs', 'a'), await ok('POST /tubes/awaited/jobs?keep=1h', 'b')]
+  t.match(await wait(plain.id), { status: 400, detail: /without keep/ })
+  const { items } = await ok('POST /tubes/awaited/reserve?limit=2')
+  await jobs.finish(items.map(({ id, token }: any) => ({ id, token, to: 'deleted', resultDropped: true })))
+  t.match(await wait(plain.id), { status: 404, detail: /without keep/ })
+  t.has(await wait(kept.id), { status: 409, code: 'RESULT_DROPPED' })
+  t.has(await ok(`GET /jobs/${kept.id}/status`), { state: 'done', isResultDropped: true })
+})
+
+t.test('a schedule shows the retries that it was set with', async t => {
+  const [path, retrying] = ['/tubes/retried/schedules/nightly', { retries: 0, backOff: '5s' }]
+  await ok(`PUT ${path}`, { every: '3650d', ...retrying, children: [{ tube: 'retried', ...retrying }] })
+  t.hasStrict(await ok(`GET ${path}`), { retries: 0, backOffMs: 5000, children: [retrying] })
+  await ok(`DELETE ${path}`)
 })
 
 t.test('a schedule can let its runs wait', async t => {

@@ -41,6 +41,7 @@ t.test('a user gets what the ACLs allow, and learns which right is missing', asy
     'PUT /tubes/mail/limits': 'Alter Topic :tube:mail',
     'POST /tubes/mail/pause': 'Alter Topic :tube:mail',
     'POST /tubes/mail/resume': 'Alter Topic :tube:mail',
+    'GET /tubes/mail/keys/a': 'Describe Topic :tube:mail',
     'GET /tubes/mail/search?text=a': 'Read Topic :tube:mail',
     'GET /tubes/mail/idempotency-keys/a': 'Describe Topic :tube:mail',
     'POST /tubes/mail/idempotency-keys/a/cancel': 'Delete Topic :tube:mail',
@@ -58,7 +59,7 @@ t.test('a user gets what the ACLs allow, and learns which right is missing', asy
 })
 
 t.test('cancelling a job needs Delete on its tube', async t => {
-  const { id } = await ok('POST /tubes/films/jobs?idempotencyKey=cut', 'x')
+  const { id } = await ok('POST /tubes/films/jobs?idempotencyKey=cut&keep=0', 'x')
   await ok('PUT /users/editor', { password: 'a long password' })
   const user = apiOf(address, { ca: folder.ca, auth: 'editor:a long password' })
   const right = { principal: 'User:editor', resourceType: 'Topic', resourceName: ':tube:films' }

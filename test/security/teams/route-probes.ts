@@ -171,7 +171,7 @@ async function filled (teams: Teams, path: string, { job, spoils }: Details): Pr
   const { scene, asBlue, login } = teams
   const topic = spoils === true ? (await scene.topic(`${blue}-spare`)).name : blue
   const names = { topic, group: blue, tube: blue, partition: 0, offset: 2, name: 'rare', messageGroup: 'one' }
-  const values: Record<string, string | number> = { ...names, idempotencyKey: `own-${trials}`, id: 99 }
+  const values: Record<string, string | number> = { ...names, key: 'one', idempotencyKey: `own-${trials}`, id: 99 }
   if (path.startsWith('/jobs/')) return await filledWithJob(teams, path, job)
   if (path.startsWith('/transactions/')) values.id = blue
   if (path.startsWith('/connections/')) {
@@ -194,7 +194,7 @@ async function filled (teams: Teams, path: string, { job, spoils }: Details): Pr
   }
   if (path.endsWith('/kick')) await asBlue(`POST /jobs/${await putSecret(scene.admin, blue)}/bury`)
   if (path.includes('/idempotency-keys/')) {
-    await asBlue(`POST /tubes/${blue}/jobs?idempotencyKey=${values.idempotencyKey}`, 'secret')
+    await asBlue(`POST /tubes/${blue}/jobs?keep=0&idempotencyKey=${values.idempotencyKey}`, 'secret')
   }
   if (path.includes('/schedules/')) {
     const [kind, field] = path.startsWith('/tubes') ? ['tubes', 'body'] : ['topics', 'value']

@@ -284,7 +284,7 @@ const tasks: Record<string, Task> = {
     while (ids.length < 10) ids.push(await buryJob('mails', `mail ${ids.length}`))
     await queue.complete(sent)
     await tab.go('Jobs', 'mails', 'Failed 10')
-    await tab.control('Completed 1').waitFor()
+    await page.locator('.stats > div', { hasText: /^Completed1/ }).waitFor()
     await page.getByLabel('Select all listed jobs').check()
     await tab.control('Retry 10 jobs').waitFor()
     for (const id of ids.slice(3)) await page.getByLabel(`Select job ${id}`, { exact: true }).uncheck()
@@ -296,7 +296,7 @@ const tasks: Record<string, Task> = {
     await page.getByText('No jobs selected').waitFor()
     await tab.control('Retry all failed').click()
     await tab.submit('Retry')
-    await tab.control('Waiting 10').click()
+    await tab.control('Ready 10').click()
     t.has(await queue.stats('mails'), { ready: 10, buried: 0 })
     t.notMatch(await page.locator('body').innerText(), /kick/i)
   },
@@ -316,6 +316,31 @@ const tasks: Record<string, Task> = {
     await page.getByText('1 job had already ended or changed state.').waitFor()
     t.equal((await queue.peek(running.id))?.state, 'reserved')
     t.equal(await queue.peek(running.id === taken ? delayed : taken), undefined)
+  },
+
+  async "lists a tenant's jobs, follows one to its end, and deletes it to free its key" (t, { tab, queue }) {
+    const { page } = tab
+    const once = { key: 'anna', idempotencyKey: 'march', keep: '1h' } as const
+    const id = await queue.put('payslips', 'for march', once)
+    await queue.put('payslips', 'for ben', { key: 'ben' })
+    await tab.go('Jobs', 'payslips')
+    await tab.control('for ben').waitFor()
+    await page.getByLabel('Fairness key').fill('anna')
+    await tab.control('Search').click()
+    await tab.control('for ben').waitFor({ state: 'detached' })
+    await tab.control('Ready 1').waitFor()
+    await tab.control(`Delete job ${id}`).click()
+    await queue.complete((await queue.reserve('payslips', { timeout: '90s' }))!, 'paid')
+    tab.expectError(/status of 409 .*\/jobs$/)
+    await t.rejects(tab.submit('Delete job'), /already completed/)
+    await page.keyboard.press('Escape')
+    await tab.control('Done 1').click()
+    await tab.control('for march').click()
+    const drawer = page.getByRole('dialog')
+    await checkText(t, drawer, 'done', 'for march', 'paid', 'anna', 'Put at', 'Started at', 'Ended at')
+    await tab.control(`Delete job ${id}`, drawer).click()
+    await tab.submit('Delete job')
+    t.not(await queue.put('payslips', 'corrected', once), id)
   },
 
   async 'retries a job' (t, { tab, queue, buryJob }) {
@@ -616,7 +641,7 @@ const tasks: Record<string, Task> = {
     await page.locator('.stats > div', { hasText: /^Messages4$/ }).waitFor()
   },
 
-  async 'reads one word for a failed job, its whole error, and when a delayed job is due' (t, { tab, queue }) {
+  async 'reads the state of a failed job, its whole error, and when a delayed job is due' (t, { tab, queue }) {
     const { page } = tab
     const error = 'the printer on the second floor has neither paper nor toner'
     const id = await queue.put('labels', 'a')
@@ -625,11 +650,10 @@ const tasks: Record<string, Task> = {
     await tab.go('Jobs', 'labels')
     await page.getByRole('row', { name: 'delayed' }).getByText(/^in (3 d|2 d 23 h)$/).waitFor()
     const row = page.getByRole('row', { name: error })
-    t.match(await row.innerText(), /\bfailed\b/)
+    t.match(await row.innerText(), /\bburied\b/)
     t.same(await cutIn(row), [])
     await tab.control(String(id)).click()
     await page.getByText('Why this job failed').waitFor()
-    t.notMatch(await page.locator('body').innerText(), /bur(y|ie)/i)
   },
 
   async 'works on a phone' (t, { browser, origin, folder, queue, buryJob }) {

@@ -5,23 +5,34 @@ import { timeoutSignal } from '../../../base/host/real-timers.ts'
 import { fieldsFrom } from '../../../protocol/domain/job-fields.ts'
 import type { NewJob } from '../../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../../client/jobs/job-status.ts'
+import { keyNeedsKeepText, stateOfStatus } from '../../../jobs/broker/shown-jobs.ts'
 import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { attachment, bytesFrom, showBytes, type Showing } from '../bytes.ts'
-import { invalid, notFound } from '../problem.ts'
+import { conflict, invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/jobs.ts'
 import { changeJob, hasQueue, unknownJob } from '../survey/jobs.ts'
 
 const childSchema = v.strictObject(schemas.flowJob)
+const headerKeepMs = 86_400_000
 
 export const jobResultRoutes = [
-  route(schemas.putFlow, async ({ jobs }, { body: { onChildFailure, idempotencyKey, ...root } }) => {
-    return (await jobs.put(flowOf(root, onChildFailure, idempotencyKey))).at(-1)!
+  route(schemas.putFlow, async ({ jobs }, { body: { onChildFailure, ...root } }, request) => {
+    const flow = flowOf(root, onChildFailure)
+    return (await jobs.put(flow.with(-1, { ...flow.at(-1)!, ...idempotencyOf(root, request) }))).at(-1)!
   }),
 
   route(schemas.getStatus, async (context, { params: { id }, query }) => {
-    return showStatus(await requireStatus(context, id, query.wait), query)
+    // Such a job vanishes when it ends, so a wait would succeed only if it began in time.
+    if (query.wait > 0 && await hasQueue(context) && await context.jobs.dropsResult(id)) {
+      throw invalid(`job ${id} was put without keep, so its end is not stored; put it with ?keep=1h`)
+    }
+    const status = await requireStatus(context, id, query.wait)
+    if (query.wait > 0 && status.verdict === 'done' && (status.resultDropped || status.isGone)) {
+      throw conflict('RESULT_DROPPED', droppedText(id))
+    }
+    return showStatus(status, query)
   }),
 
   route(schemas.listChildren, async (context, { params: { id }, query }) => {
@@ -37,7 +48,7 @@ export const jobResultRoutes = [
   route(schemas.downloadResult, async (context, { params: { id } }) => {
     const { verdict, result = new Uint8Array(), resultDropped } = await requireStatus(context, id)
     if (verdict !== 'done') throw notFound(`job ${id} has no result: it is ${verdict}`)
-    if (resultDropped) throw notFound(`job ${id} is done, but its result could not be stored`)
+    if (resultDropped) throw notFound(droppedText(id))
     return attachment(result, 'application/octet-stream', `result-${id}.bin`)
   }),
 
@@ -52,11 +63,13 @@ export const jobResultRoutes = [
   })
 ]
 
+const droppedText = (id: number): string => `job ${id} is done, but its result could not be stored, or was evicted`
+
 type FlowJob = v.InferOutput<typeof childSchema>
 
-export function flowOf (root: FlowJob, onChildFailure: 'fail' | 'run', idempotencyKey?: string): NewJob[] {
+export function flowOf (root: FlowJob, onChildFailure: 'fail' | 'run'): NewJob[] {
   const flow = flattenFlow(root, {
-    read: (node, path) => path === '' ? flowNode(root, idempotencyKey) : flowNode(checkChild(node, path)),
+    read: (node, path) => flowNode(path === '' ? root : checkChild(node, path)),
     errorOf: invalid
   })
   return flow.map(job => ({ ...job, onChildFailure }))
@@ -69,15 +82,45 @@ function checkChild (node: unknown, path: string): FlowJob {
   throw invalid(`${`${path}${v.getDotPath(issue) ?? ''}`.replace(/\.$/, '')}: ${issue.message}`)
 }
 
-const flowNode = (job: FlowJob, uniqueId?: string): FlowNode<NewJob> => ({
-  job: { ...putOptionsOf(job), tube: job.tube, body: Buffer.from(bytesFrom(job.body)!), uniqueId },
+const flowNode = (job: FlowJob): FlowNode<Omit<NewJob, 'priority'>> => ({
+  job: { ...putOptionsOf(job), tube: job.tube, body: Buffer.from(bytesFrom(job.body)!) },
   children: job.children
 })
 
 /** Converts the options of a put from the HTTP API's names to those of the client. */
-export function putOptionsOf (options: Omit<FlowJob, 'tube' | 'body' | 'children'>): Omit<NewJob, 'tube' | 'body'> {
-  const { priority, delay, ttr } = options
-  return { priority, delayMs: delay, ttrMs: ttr, ...fieldsFrom(({ name }) => options[name]) }
+export function putOptionsOf (options: Omit<FlowJob, 'tube' | 'body' | 'children'>) {
+  const { priority, delay, ttr, retries, backOff, keepFailed } = options
+  const fields = fieldsFrom(({ name }) => options[name])
+  // A stored 0 means that a buried job stays for ever.
+  return {
+    priority,
+    delayMs: delay,
+    ttrMs: ttr,
+    retries,
+    backOffMs: backOff,
+    ...fields,
+    ...keepFailed === 0 && { keepFailedMs: 1 }
+  }
+}
+
+/** Returns what the idempotency key of a put adds to its job. The key comes from the options, or from a header. */
+export function idempotencyOf (
+  { idempotencyKey, keep }: { readonly idempotencyKey?: string | undefined, readonly keep?: number | undefined },
+  { headers }: Request
+): Pick<NewJob, 'uniqueId' | 'mustMatch' | 'keepMs'> {
+  const header = headers.get('idempotency-key')
+  if (header === null) {
+    if (idempotencyKey === undefined) return {}
+    if (keep === undefined) throw invalid(keyNeedsKeepText('idempotencyKey', 'keep'))
+    return { uniqueId: idempotencyKey, mustMatch: true }
+  }
+  // The standard puts the key in quotes, and most clients do not.
+  const uniqueId = header.replace(/^"(.*)"$/, '$1')
+  if (!/^[ -~]{1,255}$/.test(uniqueId)) {
+    throw invalid('the header Idempotency-Key has 1 to 255 ASCII characters; send others as idempotencyKey')
+  }
+  if (uniqueId !== (idempotencyKey ?? uniqueId)) throw invalid('the header Idempotency-Key and idempotencyKey differ')
+  return { uniqueId, mustMatch: true, ...keep === undefined && { keepMs: headerKeepMs } }
 }
 
 async function requireStatus (context: RouteContext, id: number, waitMs = 0): Promise<JobStatus> {
@@ -90,9 +133,13 @@ async function requireStatus (context: RouteContext, id: number, waitMs = 0): Pr
   return status
 }
 
-const showStatus = ({ result, progress, lastError, ...job }: JobStatus, showing: Showing): schemas.JobStatus => ({
+const showStatus = (job: JobStatus, showing: Showing): schemas.JobStatus => ({
   ...job,
-  result: result === undefined ? null : showBytes(result, showing),
-  progress: progress === undefined ? null : showBytes(progress, showing),
-  lastError: lastError ?? null
+  topic: job.tube,
+  state: stateOfStatus(job),
+  result: job.result === undefined ? null : showBytes(job.result, showing),
+  isResultDropped: job.resultDropped,
+  progress: job.progress === undefined ? null : showBytes(job.progress, showing),
+  error: job.lastError ?? null,
+  lastError: job.lastError ?? null
 })

@@ -1,16 +1,27 @@
 /** The routes for tubes and jobs. */
-import { systemClock } from '../../../base/clock.ts'
 import { keyRateProblem } from '../../../protocol/domain/key-rate.ts'
 import { jobsTopic } from '../../../protocol/domain/internal-topics.ts'
-import { endlessPauseMs, jobBounds } from '../../../protocol/domain/job-bounds.ts'
+import { endlessPauseMs, jobBounds, jobDefaults } from '../../../protocol/domain/job-bounds.ts'
+import { recordCounts } from '../../../protocol/domain/record-states.ts'
 import { cryptoRandom, uint53 } from '../../../base/prng.ts'
 import { shown } from '../../../client/errors/error.ts'
-import type { ClaimedJob, SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'
+import type { ClaimedJob, SearchStep, SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'
 import { searchSteps } from '../../../client/jobs/search-steps.ts'
+import {
+  countIn,
+  countsIn,
+  firstJobs,
+  isKnownTube,
+  recordOfClaimed,
+  recordOfSeen,
+  shownCounts,
+  statesOf
+} from '../../../jobs/broker/shown-jobs.ts'
+import type { RawJobRecord } from '../../../jobs/job-record.ts'
 import { messageMemory, unpackedBytesMax, workMemory } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { attachment, showBytes, type Showing } from '../bytes.ts'
-import { keyIn, pageOf } from '../paging.ts'
+import { cursorOf, keyIn, pageOf } from '../paging.ts'
 import { invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/jobs.ts'
@@ -20,7 +31,7 @@ import { explainDenial } from '../survey/rights.ts'
 import { currentSamples, type Samples } from '../survey/samples.ts'
 import { Survey } from '../survey/survey.ts'
 import { idempotencyKeyRoutes } from './job-idempotency-keys.ts'
-import { jobResultRoutes, putOptionsOf } from './job-results.ts'
+import { idempotencyOf, jobResultRoutes, putOptionsOf } from './job-results.ts'
 
 const sampled = ['tube.put', 'tube.deleted'] as const
 
@@ -36,12 +47,9 @@ const actions = {
 
 const actionsTaking = { delay: ['release', 'kick'], priority: ['release', 'kick', 'bury'], error: ['release', 'bury'] }
 
-/** The job states that are listed if the request names none. Those that need attention come first. */
-const unfinished = ['buried', 'failed', 'reserved', 'ready', 'delayed', 'blocked'] as const
-
 /** What a reservation or a lookup is taken to need. Most jobs are small, and workers must not wait long. */
 const reservationBytes = 4 * 2 ** 20
-const searchPage = { count: 100, stepsMax: 100 }
+const [matchesMax, stepsMax] = [100, 100]
 
 export const jobRoutes = [
   route(schemas.listTubes, async (context, { query }) => {
@@ -63,29 +71,35 @@ export const jobRoutes = [
     return showTube(tube, await currentSamples(new Survey(context), sampled))
   }),
 
-  route(schemas.listJobs, async (context, { params, query }) => {
-    await explainDenial(context, 'Read', 'tube', params.tube)
-    const tube = await findTube(context, params.tube)
-    const states = (query.state === undefined ? unfinished : [query.state])
-      .filter(state => tube !== undefined && tube[state] > 0)
+  route(schemas.countKey, async (context, { params: { tube, key } }) => {
+    await requireTube(context, tube, true)
+    return shownCounts(await countsIn(context.jobs, tube, key))
+  }),
+
+  route(schemas.listJobs, async (context, { params: { tube }, query }) => {
+    const { key, limit: count } = query
+    if (query.next && (key ?? query.cursor) !== undefined) throw invalid('next cannot be combined with key or cursor')
+    await explainDenial(context, 'Read', 'tube', tube)
+    const counts = await hasQueue(context) ? await countsIn(context.jobs, tube, key) : recordCounts({})
+    const states = statesOf(query.state).filter(state => counts[state] > 0)
     await messageMemory.reserve(context, unpackedBytesMax)
-    const jobs = await Promise.all(states.map(async state => await context.jobs.first(params.tube, state, query.limit)))
-    const total = states.reduce((sum, state) => sum + tube![state], 0)
-    return { items: jobs.flat().map(job => showJob(job, query)), total, incomplete: [] }
+    const total = countIn(counts, states)
+    if (!query.next && total > 0) return { ...await pageOfJobs(context, tube, { ...query, states }, count), total }
+    const jobs = await Promise.all(states.map(async state => await firstJobs(context.jobs, tube, state, count)))
+    return { items: jobs.flat().map(job => showJob(job, query)), cursor: null, total, incomplete: [] }
   }),
 
   route(schemas.searchJobs, async (context, { params: { tube }, query }) => {
     await explainDenial(context, 'Read', 'tube', tube)
     if (!await hasQueue(context)) return { items: [], cursor: null, incomplete: [] }
     await messageMemory.reserve(context, unpackedBytesMax)
-    const search = { ...query, states: query.state && [query.state], withFinished: false }
-    const { jobs, cursor = null } = await searchSteps(context.jobs, tube, search, searchPage)
-    return { items: jobs.map(job => showJob(job, query)), cursor, incomplete: [] }
+    return await pageOfJobs(context, tube, { ...query, states: statesOf(query.state) }, matchesMax)
   }),
 
-  route(schemas.putJob, async ({ jobs }, { params: { tube }, query, body }) => {
-    const { idempotencyKey: uniqueId, debounceId } = query
-    return (await jobs.put([{ ...putOptionsOf(query), tube, body, uniqueId, debounceId }]))[0]!
+  route(schemas.putJob, async ({ jobs }, { params: { tube }, query, body }, request) => {
+    const { priority = jobDefaults.priority, debounceId } = query
+    const job = { ...putOptionsOf(query), ...idempotencyOf(query, request), tube, body, priority, debounceId }
+    return (await jobs.put([job]))[0]!
   }),
 
   route(schemas.reserveJobs, async (context, { params, query }) => {
@@ -103,7 +117,13 @@ export const jobRoutes = [
     if (signal.aborted && claimed.length > 0) {
       await jobs.finish(claimed.map(({ id }) => ({ id, token, to: 'ready', postpone: true, isUnstarted: true })))
     }
-    return { items: claimed.map(job => ({ ...job, ...textsOf(job), body: showBytes(job.body, query), token })) }
+    return {
+      items: claimed.map(job => ({
+        ...showRecord(job, recordOfClaimed(job), query),
+        body: showBytes(job.body, query),
+        token
+      }))
+    }
   }),
 
   route(schemas.kickJobs, async (context, { params: { tube }, body: { limit = Infinity, dryRun } }) => {
@@ -113,8 +133,13 @@ export const jobRoutes = [
     return { executed: true, count: (await context.jobs.kick(tube, count)).kicked }
   }),
 
-  route(schemas.pauseTube, async ({ jobs }, { params: { tube }, body }) => {
-    if (!await jobs.pause(tube, body.duration ?? Infinity)) throw unknownTube(tube)
+  route(schemas.pauseTube, async (context, { params: { tube }, query: { force }, body: { duration } }) => {
+    if (force && duration !== undefined) throw invalid('force cannot be combined with a duration')
+    await explainDenial(context, 'Alter', 'tube', tube)
+    const isKnown = force || await isKnownTube(context.jobs, tube)
+    if (!isKnown || !await context.jobs.pause(tube, duration ?? Infinity)) {
+      throw unknownTube(tube, '; to pause it ahead of its first job, use ?force=true without a duration')
+    }
   }),
 
   route(schemas.resumeTube, async ({ jobs }, { params: { tube } }) => {
@@ -137,9 +162,9 @@ export const jobRoutes = [
 
   route(schemas.downloadJob, async (context, { params: { id } }) => {
     await messageMemory.reserve(context, unpackedBytesMax)
-    const { state, body } = await requireJob(context, id)
+    const { body } = recordOfSeen(await requireJob(context, id))
+    if (body === undefined) throw notFound(`job ${id} has ended, and its body is no longer kept`)
     messageMemory.keep(context, body.buffer.byteLength)
-    if (state === 'done') throw notFound(`job ${id} is done, and only its result is kept`)
     return attachment(body, 'application/octet-stream', `job-${id}.bin`)
   }),
 
@@ -163,6 +188,7 @@ export const jobRoutes = [
       throw invalid('a body needs ?error=; options go in the query, and a result to /jobs/ID/result')
     }
     if (action === 'cancel') return await cancelJob(context, id)
+    if (action === 'delete' && token === 0 && await context.jobs.forget(id)) return
     const { to, needsToken } = actions[action]
     if (needsToken && token === 0) throw invalid(`${action} needs ?token=, from the response to reserve`)
     if (holdKey && (action !== 'release' || delay === 0)) throw invalid('holdKey needs release, and a ?delay=')
@@ -175,10 +201,19 @@ export const jobRoutes = [
   ...jobResultRoutes
 ]
 
+async function pageOfJobs (context: RouteContext, tube: string, query: SearchStep & Showing, count: number) {
+  const { text, states, key } = query
+  const search = { text, states, key, cursor: query.cursor === undefined ? undefined : keyIn(query.cursor)[0] }
+  const { jobs, cursor } = await searchSteps(context.jobs, tube, search, { count, stepsMax })
+  const items = jobs.map(job => showJob(job, query))
+  return { items, cursor: cursor === undefined ? null : cursorOf(cursor), incomplete: [] }
+}
+
 const findTube = async (context: RouteContext, name: string, withEmptied = false): Promise<TubeCounts | undefined> =>
   await hasQueue(context) ? (await context.jobs.tubes(name, withEmptied))[0] : undefined
 
-const unknownTube = (name: string): Error => notFound(`tube ${shown(name)} has no jobs and no workers`)
+const unknownTube = (name: string, advice = ''): Error =>
+  notFound(`tube ${shown(name)} has no jobs and no workers${advice}`)
 
 async function requireTube (context: RouteContext, name: string, withEmptied = false): Promise<TubeCounts> {
   const tube = await findTube(context, name, withEmptied)
@@ -187,37 +222,63 @@ async function requireTube (context: RouteContext, name: string, withEmptied = f
 }
 
 function showTube (tube: TubeCounts, sample: Samples): schemas.Tube {
-  const { urgent, using, watching, pauses, pauseMs, ...counts } = tube
+  const { urgent, using, watching, pauses, pauseMs, givenUp, ofKey, ...facts } = tube
   const [inRate, outRate] = [sample('tube.put', tube.name), sample('tube.deleted', tube.name)]
   const isPauseEndless = tube.pauseLeftMs === endlessPauseMs
-  return { ...counts, isPauseEndless, heldBy: tube.heldBy ?? null, inRate, outRate, findings: tubeFindings(tube) }
-}
-
-const textsOf = ({ key, runKey, trace }: ClaimedJob): Pick<schemas.Job, 'key' | 'runKey' | 'trace'> => ({
-  key: key || null,
-  runKey: runKey || null,
-  trace: trace || null
-})
-
-function showJob (job: SeenJob, showing: Showing): schemas.Job {
-  const { delayMs, body, progress, holdsKey, ...facts } = job
-  const isDone = job.state === 'done'
   return {
     ...facts,
-    ...textsOf(job),
-    dueMs: job.state === 'delayed' ? Math.round(systemClock.wallMs() + job.remainingMs) : null,
+    ...shownCounts(recordCounts(tube)),
+    isPauseEndless,
+    heldBy: tube.heldBy ?? null,
+    inRate,
+    outRate,
+    findings: tubeFindings(tube)
+  }
+}
+
+const unknownFields = {
+  key: null,
+  idempotencyKey: null,
+  debounceId: null,
+  error: null,
+  stack: null,
+  isResultDropped: false,
+  parent: null,
+  schedule: null,
+  putMs: null,
+  startMs: null,
+  endMs: null,
+  dueMs: null
+}
+
+/** Shows the library's record, with null where that leaves a field out. */
+function showRecord (job: ClaimedJob, record: RawJobRecord, showing: Showing): schemas.JobRecord {
+  const { tube, priority, attempts, crashes, ttrMs, postponements, keepsResult } = job
+  const show = (bytes: Uint8Array | undefined) => bytes === undefined ? null : showBytes(bytes, showing)
+  return {
+    ...{ tube, priority, attempts, crashes, ttrMs, postponements, keepsResult },
+    ...unknownFields,
+    ...record as Pick<RawJobRecord, 'id' | 'topic' | 'state'>,
+    body: show(record.body),
+    result: show(record.result),
+    progress: show(record.progress),
+    retries: job.retries < 0 ? null : job.retries,
+    backOffMs: job.backOffMs < 0 ? null : job.backOffMs,
+    runKey: job.runKey || null,
+    trace: job.trace || null
+  }
+}
+
+function showJob (job: SeenJob, showing: Showing): schemas.Job {
+  const { delayMs, value, ownId, holdsKey, ...facts } = job
+  const record = showRecord(job, recordOfSeen(job), showing)
+  return {
+    ...facts,
+    ...record,
     ...holdsKey && { holdsKey },
-    lastError: job.lastError || null,
-    stack: job.stack || null,
-    idempotencyKey: job.ownId || null,
-    debounceId: job.debounceId || null,
-    parent: job.parent || null,
+    lastError: record.error,
     outcome: job.outcome ?? null,
     onChildFailure: job.onChildFailure ?? null,
-    // The broker has replaced the body of a done job with its result.
-    body: showBytes(isDone ? new Uint8Array() : body, showing),
-    result: isDone && body.length > 0 ? showBytes(body, showing) : null,
-    progress: progress && showBytes(progress, showing),
     findings: jobFindings(job)
   }
 }

@@ -103,7 +103,8 @@ export const scheduleRoutes = [
     const { job, ...schedule } = await inTube(context, params, (name, tube) => context.jobs.schedules.find(name, tube))
     const { body, priority, ttrMs, flow } = job
     const fields = fieldsFrom(({ field }) => job[field], null)
-    const options = { priority, ttrMs, ...fields, onChildFailure: flow?.onChildFailure ?? null }
+    const retrying = { retries: job.retries ?? null, backOffMs: job.backOffMs ?? null }
+    const options = { priority, ttrMs, ...fields, ...retrying, onChildFailure: flow?.onChildFailure ?? null }
     return { ...show(schedule), body: showBytes(body, query), ...options, children: childTrees(job, showChild) }
   }),
 
@@ -141,7 +142,11 @@ async function inTube<T> (
 function showChild ({ tube, body, priority, delayMs, ttrMs, ...job }: ScheduledChild): object {
   const { text, base64 } = showBytes(body, { as: 'text' })
   const [delay, ttr] = [delayMs, ttrMs].map(ms => ms ? exactDuration(ms) : undefined)
-  return { tube, body: text ?? { base64 }, priority, delay, ttr, ...typedOptions(job, exactDuration) }
+  const retrying = {
+    retries: job.retries,
+    backOff: job.backOffMs === undefined ? undefined : exactDuration(job.backOffMs)
+  }
+  return { tube, body: text ?? { base64 }, priority, delay, ttr, ...retrying, ...typedOptions(job, exactDuration) }
 }
 
 async function pageOfSchedules (survey: Survey, sources: readonly Source[], query: PageQuery) {

@@ -6,8 +6,10 @@ import {
   type FieldName,
   type FieldValue,
   type JobField,
+  keyBytesMax,
   longestOf
 } from '../../../protocol/domain/job-fields.ts'
+import { recordStates } from '../../../protocol/domain/record-states.ts'
 import { requestJobsMax } from '../../../protocol/jobs.ts'
 import {
   boundedBytes,
@@ -18,8 +20,8 @@ import {
   duration,
   finding,
   flag,
-  incomplete,
   int32,
+  known,
   page,
   paging,
   search,
@@ -33,43 +35,58 @@ import { rate } from './topics.ts'
 export const ofTube = { tube: boundedBytes(200) }
 const ofJob = { id: whole(1) }
 const priority = doc(whole(0, 2 ** 32 - 1), 'The job with the smallest number goes first.')
-const unfinishedStates = ['ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed'] as const
-const states = [...unfinishedStates, 'done'] as const
 const state = doc(
-  v.picklist(states),
-  'A job is `blocked` while it waits for its children or for the running job with its debounce id, `failed` ' +
-    'while one of its descendants is buried, and `done` while it is kept for its result.'
+  v.picklist(recordStates),
+  'A job is `blocked` while it waits for its children or for the running job with its debounce id. It is `failed` ' +
+    'while one of its descendants is buried, or once its flow has gone on without it.'
 )
+const fairnessKey = boundedBytes(keyBytesMax)
+const filter = {
+  state: v.optional(
+    doc(v.picklist(recordStates), 'By default, all but `done` and `cancelled`. `failed` includes `buried`.')
+  ),
+  key: v.optional(doc(fairnessKey, 'Only jobs with this fairness key.'))
+}
 export const onChildFailure = doc(
   v.picklist(['fail', 'run']),
   'With `fail`, a buried child holds its ancestors back until it is kicked. With `run`, its parent runs anyway.'
 )
 const idempotencyKey = v.optional(
-  doc(boundedBytes(255), 'No job is added while the tube has one with this idempotency key.')
+  doc(
+    boundedBytes(255),
+    'No job is added while the tube has one with this key. It needs `keep`; 0 frees it at the end.'
+  )
 )
+const putOnce = 'The header `Idempotency-Key` stands for `idempotencyKey` with a `keep` of one day. A used key with ' +
+  'another body gets a 409 with the code `IDEMPOTENCY_KEY_USED`.'
 
 type OptionSchemas = {
   [F in JobField as F['name']]: v.OptionalSchema<v.GenericSchema<string | FieldValue<F>, FieldValue<F>>, undefined>
 }
 
 function optionSchema (option: JobField): v.GenericSchema {
-  const { kind, min, max, help } = option
+  const { kind, max, help } = option
   if (kind === 'text') return v.optional(doc(boundedBytes(max), help.http))
-  const span = duration(longestOf(option), `${longestOf(option)}; ${help.http}`, 'keep')
-  return min === 0
-    ? v.optional(span, 0)
-    : v.optional(v.pipe(span, v.check(ms => ms > 0, 'expected a duration above 0')))
+  return v.optional(duration(longestOf(option), `${longestOf(option)}; ${help.http}`, 'keep'))
 }
 
 export const putOptions = {
-  priority: v.optional(priority, 1024),
+  priority: v.optional(
+    doc(whole(0, 2 ** 32 - 1), "The smallest goes first. By default 1024, or in a flow the parent's.")
+  ),
   delay: v.optional(duration(), 0),
   ttr: v.optional(duration('24d', '24d', 'wait'), '60s'),
+  retries: v.optional(
+    doc(whole(0, jobBounds.retriesMax), "How often a `Task` retries the job; by default the task's.")
+  ),
+  backOff: v.optional(
+    duration('3650d', "3650d; a `Task` waits this long after the job's first failure, and then doubles it")
+  ),
   ...byOption(optionSchema) as OptionSchemas
 }
 const debounceId = doc(
   boundedBytes(jobBounds.debounceIdBytesMax),
-  "The job replaces the tube's delayed or ready job with this id. It cannot be combined with `idempotencyKey`."
+  "The job replaces the tube's delayed, ready or buried job with this id. It cannot be combined with `idempotencyKey`."
 )
 const put = v.object({ id: v.number(), isNew: v.boolean() })
 const token = doc(whole(1), 'The token of the reservation.')
@@ -97,15 +114,20 @@ const limits = v.object({
 })
 export type TubeLimits = Shape<typeof limits>
 
-export const tube = v.object({
-  name: v.string(),
+const counts = {
   ready: v.number(),
   delayed: v.number(),
   reserved: v.number(),
   buried: v.number(),
-  blocked: doc(v.number(), 'The jobs that wait for their children. Each job counts in one state only.'),
-  failed: doc(v.number(), 'The jobs that wait for a buried descendant.'),
-  done: doc(v.number(), 'The jobs that have ended, and are kept for their results.'),
+  blocked: doc(v.number(), 'The jobs that wait for their children.'),
+  failed: doc(v.number(), 'The jobs that are `failed` or `buried`.'),
+  done: doc(v.number(), 'Like `cancelled`, the jobs that have ended so and are kept.'),
+  cancelled: v.number()
+}
+
+export const tube = v.object({
+  name: v.string(),
+  ...counts,
   bytes: doc(v.number(), 'The size of the bodies and results, before compression.'),
   limits: doc(v.nullable(limits), 'A limit of 0 does not apply.'),
   heldBy: doc(
@@ -124,6 +146,7 @@ export const tube = v.object({
   deleted: v.number(),
   completed: doc(v.number(), 'The part of `deleted` that workers have completed.'),
   timeouts: v.number(),
+  attempts: doc(v.nullable(v.record(v.string(), v.number())), 'The attempts since that election, by their outcome.'),
   inRate: rate,
   outRate: rate,
   pauseLeftMs: v.number(),
@@ -132,35 +155,53 @@ export const tube = v.object({
 })
 export type Tube = Shape<typeof tube>
 
-const reserved = {
-  id: v.number(),
-  tube: v.string(),
-  priority: v.number(),
-  ttrMs: v.number(),
-  attempts: doc(v.number(), 'The number of reservations since the job was put or kicked.'),
-  crashes: doc(v.number(), 'The reservations that ended because the time to run expired or the worker was lost.'),
-  postponements: doc(v.number(), "How often a task's handler has postponed the job since it was put or kicked."),
-  key: v.nullable(v.string()),
-  keepsResult: doc(v.boolean(), 'Whether a result is stored, because the job was put with `keep` or has a parent.'),
-  runKey: doc(v.nullable(v.string()), '`NAME@TIME` if a schedule has put the job, with the planned time in ms.'),
-  trace: doc(v.nullable(v.string()), "The trace context of the job's producer."),
-  body: bytes
-}
-
 const outcomes = {
   result: doc(v.nullable(bytes), 'The result of a done job, unless it is empty, was dropped or was not kept.'),
-  resultDropped: doc(v.boolean(), 'Whether the job had a result that could not be stored.'),
+  isResultDropped: doc(v.boolean(), 'Whether the job had a result that could not be stored, or was evicted.'),
   progress: doc(v.nullable(bytes), "What the job's worker has last reported to the queue's current leader."),
-  lastError: doc(v.nullable(v.string()), 'Why the last attempt has failed.')
+  error: doc(v.nullable(v.string()), 'Why the last attempt has failed.')
 }
+const synonyms = {
+  resultDropped: doc(v.boolean(), 'The same as `isResultDropped`.'),
+  lastError: doc(v.nullable(v.string()), 'The same as `error`.')
+}
+const names = { id: v.number(), topic: doc(v.string(), 'The same as `tube`, as the SDK calls it.'), tube: v.string() }
+
+/** The record of the job library, and what a worker needs besides. */
+const record = v.object({
+  ...names,
+  state,
+  body: doc(v.nullable(bytes), 'Null if the job has ended, and its body is no longer kept.'),
+  priority: v.number(),
+  key: v.nullable(v.string()),
+  idempotencyKey: v.nullable(v.string()),
+  debounceId: v.nullable(v.string()),
+  attempts: doc(v.number(), 'The number of reservations since the job was put or kicked.'),
+  crashes: doc(v.number(), 'The reservations that ended because the time to run expired or the worker was lost.'),
+  ...outcomes,
+  stack: doc(v.nullable(v.string()), 'The stack trace of `error`. Null in lists of jobs.'),
+  parent: known,
+  schedule: doc(v.nullable(v.object({ name: v.string(), tickMs: v.number() })), 'The run that has put the job.'),
+  putMs: known,
+  startMs: doc(known, 'When the latest attempt began.'),
+  endMs: doc(known, 'When the job ended or was buried.'),
+  dueMs: doc(known, 'When a delayed job becomes ready.'),
+  ttrMs: v.number(),
+  retries: doc(known, 'Like `backOffMs`, what the job was put with. A worker without a `Task` must apply it itself.'),
+  backOffMs: known,
+  postponements: doc(v.number(), "How often a task's handler has postponed the job since it was put or kicked."),
+  keepsResult: doc(v.boolean(), 'Whether a result is stored, because the job was put with `keep` or has a parent.'),
+  runKey: doc(v.nullable(v.string()), '`NAME@TIME` if a schedule has put the job, with the planned time in ms.'),
+  trace: doc(v.nullable(v.string()), "The trace context of the job's producer.")
+})
+export type JobRecord = Shape<typeof record>
 
 export const job = v.object(
   {
-    ...reserved,
-    state,
-    createdMs: v.number(),
+    ...record.entries,
+    ...synonyms,
+    createdMs: doc(v.number(), '`putMs`, or `endMs` once the job has ended.'),
     remainingMs: doc(v.number(), 'The time until the job is due, or until its reservation or its result expires.'),
-    dueMs: doc(v.nullable(v.number()), 'When a delayed job becomes ready; null in other states.'),
     holdsKey: v.optional(doc(v.boolean(), 'True if the job is delayed and holds its key; otherwise absent.')),
     reserves: v.number(),
     timeouts: doc(
@@ -172,15 +213,7 @@ export const job = v.object(
     kicks: v.number(),
     keepMs: v.number(),
     keepFailedMs: doc(v.number(), 'How long the job may stay buried before it is cancelled; 0 for ever.'),
-    idempotencyKey: doc(v.nullable(v.string()), 'The idempotency key.'),
-    debounceId: v.nullable(v.string()),
-    stack: doc(v.nullable(v.string()), 'The stack trace of `lastError`. Null in lists of jobs.'),
-    outcome: doc(
-      v.nullable(v.picklist(['completed', 'failed', 'cancelled'])),
-      'How a done job has ended. Its body is gone.'
-    ),
-    ...outcomes,
-    parent: v.nullable(v.number()),
+    outcome: doc(v.nullable(v.picklist(['completed', 'failed', 'cancelled'])), 'Null until the job has ended.'),
     children: v.number(),
     unfinishedChildren: v.number(),
     onChildFailure: v.nullable(onChildFailure),
@@ -190,15 +223,18 @@ export const job = v.object(
 export type Job = Shape<typeof job>
 
 export const jobStatus = v.object({
-  id: v.number(),
-  tube: v.string(),
-  state: doc(v.picklist([...states, 'unknown']), 'As in a job. A child in a tube that you cannot read is `unknown`.'),
+  ...names,
+  state: doc(
+    v.picklist([...recordStates, 'unknown']),
+    'As in a job. A child in a tube that you cannot read is `unknown`.'
+  ),
   verdict: doc(
     v.picklist(['pending', 'done', 'buried', 'failed', 'cancelled', 'unknown']),
     'What the state means to a client that waits for the job. Only `done` is a success.'
   ),
   isGone: doc(v.boolean(), 'Whether the job has ended during the wait without `keep`, so that any result is lost.'),
-  ...outcomes
+  ...outcomes,
+  ...synonyms
 })
 export type JobStatus = Shape<typeof jobStatus>
 
@@ -222,30 +258,43 @@ export const getTube = endpoint({
   response: tube
 })
 
+export const countKey = endpoint({
+  method: 'GET',
+  path: '/tubes/:tube/keys/:key',
+  summary: 'Count the jobs of a fairness key in each state',
+  right: 'Describe on the tube',
+  params: { ...ofTube, key: fairnessKey },
+  response: v.object(counts)
+})
+
+const longPages = 'A page examines up to 100,000 jobs, so it can be short or empty and still have a `cursor`.'
+
 export const listJobs = endpoint({
   method: 'GET',
   path: '/tubes/:tube/jobs',
-  summary: 'Show the first jobs of a tube, without reserving them',
-  description: 'The broker shows only the front of each state: at most 1,000 jobs and 1 MiB of bodies. ' +
-    'Done jobs are listed only with `state=done`.',
+  summary: 'List the jobs of a tube by ascending id, without reserving them',
+  description: longPages,
   right: 'Read on the tube',
   params: ofTube,
-  query: { state: v.optional(state), limit: v.optional(doc(whole(1, 1000), 'For each state.'), 100), ...showing },
-  response: v.object({ items: v.array(job), total: v.number(), incomplete })
+  query: {
+    ...filter,
+    ...paging(100, 1000),
+    next: flag('Shows instead the `limit` jobs of each state that come next in its queue, without `key` or pages.'),
+    ...showing
+  },
+  response: page(job, { total: v.number() })
 })
 
 export const searchJobs = endpoint({
   method: 'GET',
   path: '/tubes/:tube/search',
-  summary: 'Find the unfinished jobs whose body or last error contains a text',
-  description:
-    'A page examines up to 100,000 jobs, so it can be empty and still have a `cursor`. A job can appear on ' +
-    'more than one page.',
+  summary: 'Find the jobs whose body or last error contains a text',
+  description: longPages,
   right: 'Read on the tube',
   params: ofTube,
   query: {
     text: doc(boundedBytes(1024), 'The text, in upper or lower case.'),
-    state: v.optional(v.picklist(unfinishedStates)),
+    ...filter,
     cursor: v.optional(doc(text(), 'The `cursor` of the previous page.')),
     ...showing
   },
@@ -276,6 +325,7 @@ export const putJob = endpoint({
   method: 'POST',
   path: '/tubes/:tube/jobs',
   summary: 'Put the body as a job',
+  description: putOnce,
   right: 'Write on the tube',
   params: ofTube,
   query: { ...putOptions, idempotencyKey, debounceId: v.optional(debounceId) },
@@ -301,7 +351,7 @@ export const putFlow = endpoint({
   path: '/flows',
   summary: 'Put a tree of jobs, in which each parent waits for its children',
   description: 'Either all jobs are stored or none. The response has the id of the root, whose `keepFailed` is ' +
-    'the default for all jobs.',
+    `the default for all jobs. A job's \`key\` and \`priority\` are the defaults for its children. ${putOnce}`,
   right: 'Write on every tube',
   body: v.strictObject({ ...flowJob, idempotencyKey, onChildFailure: v.optional(onChildFailure, 'fail') }),
   response: put
@@ -315,7 +365,7 @@ export const reserveJobs = endpoint({
   right: 'Read on the tube',
   params: ofTube,
   query: { wait: v.optional(duration('60s'), 0), limit: v.optional(whole(1, 1000), 1), ...showing },
-  response: v.object({ items: v.array(v.object({ ...reserved, token: v.number() })) })
+  response: v.object({ items: v.array(v.object({ ...record.entries, body: bytes, token: v.number() })) })
 })
 
 export const kickJobs = endpoint({
@@ -332,9 +382,10 @@ export const pauseTube = endpoint({
   method: 'POST',
   path: '/tubes/:tube/pause',
   summary: 'Hand out no jobs of a tube for a while, or until it is resumed',
-  description: 'Without a `duration`, the pause has no end, and the tube need not exist. 0 ends a pause.',
+  description: 'Without a `duration`, the pause has no end. 0 ends a pause. An unknown tube gets a 404.',
   right: 'Alter on the tube',
   params: ofTube,
+  query: { force: flag('Pauses a tube that is not known yet. It cannot be combined with a `duration`.') },
   body: v.strictObject({ duration: v.optional(duration()) })
 })
 
@@ -391,6 +442,7 @@ export const getStatus = endpoint({
   method: 'GET',
   path: '/jobs/:id/status',
   summary: "Show a job's result or progress, or wait until it is no longer pending",
+  description: 'A `wait` fails for a job that was put without `keep`, and with `RESULT_DROPPED` if the result is lost.',
   right: 'Read on the tube',
   params: ofJob,
   query: { wait: v.optional(duration('60s'), 0), ...showing },
@@ -443,7 +495,8 @@ export const changeJobs = endpoint({
   method: 'PATCH',
   path: '/jobs',
   summary: 'Kick or delete several jobs',
-  description: 'Reserved jobs are left alone. If no job is changed, the request fails as it would for the first one.',
+  description: 'Reserved and ended jobs are left alone. If no job is changed, the request fails as it would for the ' +
+    'first one.',
   right: 'Delete on the tube, or Alter to kick',
   body: v.strictObject({
     action: v.picklist(['kick', 'delete']),
@@ -464,7 +517,8 @@ export const changeJob = endpoint({
     '`finish`, `release` and `touch` need the token of the reservation, as does any change of a reserved job ' +
     'except `cancel`. A worker whose job was cancelled gets a 409 with the code `CANCELLED`, or a 404 if the job ' +
     'is not kept. With `error`, the body is its stack trace, of which the broker keeps 4 KiB. `delay` applies to ' +
-    '`release` and `kick`, and `priority` also to `bury`.',
+    '`release` and `kick`, and `priority` also to `bury`. `delete` also removes a kept job, which frees its ' +
+    'idempotency key.',
   right: 'Read on the tube with a token; otherwise Alter, or Delete to delete or cancel',
   params: { ...ofJob, action: v.picklist(['finish', 'release', 'bury', 'touch', 'kick', 'delete', 'cancel']) },
   query: {

@@ -206,6 +206,8 @@ export const getTubeSchedule = endpoint({
       key: v.nullable(v.string()),
       keepMs: known,
       keepFailedMs: known,
+      retries: known,
+      backOffMs: known,
       onChildFailure: v.nullable(onChildFailure),
       children: doc(v.array(v.unknown()), 'The other jobs of its flow, in the form in which they are set.')
     } satisfies v.ObjectEntries & Record<FieldName, unknown>

@@ -13,7 +13,7 @@ export function jobFindings (job: SeenJob): Finding[] {
   const findings: Finding[] = []
   const add = (code: string, detail: string): number => findings.push({ code, detail })
   if (job.resultDropped) {
-    add('result-dropped', 'The result was not stored: it was too large, or the broker had no space.')
+    add('result-dropped', 'The result is not stored: it was too large, or the broker needed the space.')
   }
   if (job.outcome === 'cancelled') {
     add('cancelled', 'The job or its flow was cancelled or deleted, or a debounced put has replaced the job.')
@@ -73,8 +73,9 @@ export function tubeFindings (tube: TubeCounts): Finding[] {
   } else if (ready > 0 && oldestReadyMs >= waitingMs && waiting === 0) {
     // The text says "at least", because a new leader measures the wait only from its own election.
     const waited = `A job has been ready for at least ${spanAsText(oldestReadyMs)}`
-    if (reserved === 0) add('no-workers', `${waited}, and no worker asks for one. Start a worker for this tube.`)
-    else add('workers-busy', `${waited}, and all workers are busy. Add workers, or make them faster.`)
+    if (reserved === 0) {
+      add('no-workers', `${waited}, and no worker asks for one. Check that the tube's workers run and are not paused.`)
+    } else add('workers-busy', `${waited}, and all workers are busy. Add workers, or make them faster.`)
   }
   if (buried > 0) {
     add('buried', `${buried === 1 ? 'A job has' : `${buried} jobs have`} failed, and will not run until retried.`)

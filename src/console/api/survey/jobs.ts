@@ -16,7 +16,10 @@ export async function hasQueue (context: RouteContext): Promise<boolean> {
 }
 
 export const unknownJob = (id: number, right = 'Read'): Error =>
-  notFound(`there is no job ${id}: it was cancelled or has finished, and is not kept; or you lack ${right} on its tube`)
+  notFound(
+    `there is no job ${id}: it was cancelled or has finished without keep, or has expired; or ` +
+      `you lack ${right} on its tube`
+  )
 
 export async function requireJob (context: RouteContext, id: number): Promise<SeenJob> {
   const job = await hasQueue(context) ? await context.jobs.find(id) : undefined

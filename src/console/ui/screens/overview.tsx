@@ -90,7 +90,7 @@ export function Overview (): VNode {
         </>}>
         {count(groups.data?.total)}
       </Stat>
-      <Stat label='Jobs waiting' gaps={tubeGaps} note={tubes && `${count(sum(tubes, tube => tube.buried))} failed`}>
+      <Stat label='Jobs ready' gaps={tubeGaps} note={tubes && `${count(sum(tubes, tube => tube.failed))} failed`}>
         {count(tubes && sum(tubes, tube => tube.ready))}
       </Stat>
       {seesCluster && <Stat

@@ -57,8 +57,20 @@ export const tubePlots: readonly PlotSpec[] = [
   {
     title: 'Jobs',
     format: compact,
-    lines: { 'tube.ready': 'Waiting', 'tube.reserved': 'Active', 'tube.buried': 'Failed' }
+    lines: { 'tube.ready': 'Ready', 'tube.reserved': 'Reserved', 'tube.buried': 'Buried' }
   },
   { title: 'Rates', format: rate, lines: { 'tube.put': 'Put', 'tube.deleted': 'Finished' } },
-  { title: 'Wait for a worker', format: seconds, lines: { 'tube.oldestReady': 'Longest' } }
+  {
+    title: 'Attempts',
+    format: rate,
+    lines: {
+      'tube.completed': 'Completed',
+      'tube.retried': 'Retried',
+      'tube.failed': 'Failed',
+      'tube.stalled': 'Stalled'
+    }
+  },
+  { title: 'Oldest ready job', format: seconds, lines: { 'tube.oldestReady': 'Age' } },
+  { title: 'Waiting time', format: seconds, lines: { 'tube.waitP50': 'Median', 'tube.waitP99': 'p99' } },
+  { title: 'Running time', format: seconds, lines: { 'tube.runP50': 'Median', 'tube.runP99': 'p99' } }
 ]

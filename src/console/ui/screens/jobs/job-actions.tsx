@@ -5,8 +5,9 @@ import type { Job } from '../../../api/schemas/jobs.ts'
 import { Action, onTube, Opener } from '../../components/action.tsx'
 import { Notice, type Parent } from '../../components/basics.tsx'
 import { BytesView } from '../../components/bytes.tsx'
-import { Input, numberOf, Row, TextArea, type Values } from '../../components/fields.tsx'
+import { Checkbox, Input, numberOf, Row, TextArea, type Values } from '../../components/fields.tsx'
 import { api, link, type QueryFor } from '../../state/api.ts'
+import type { Call } from '../../text/command.ts'
 import { plural } from '../../text/format.ts'
 
 export function PutJob ({ tube }: { tube?: string }): VNode {
@@ -32,7 +33,7 @@ export function PutJob ({ tube }: { tube?: string }): VNode {
         name='idempotencyKey'
         label='Idempotency key'
         placeholder='None'
-        hint='The first job with this key stays.' />
+        hint='Needs a time to keep the job; 0 frees the key at its end.' />
       <Input name='debounceId' label='Debounce id' placeholder='None' hint='Replaces the waiting job with this id.' />
     </Row>
   </Action>
@@ -51,17 +52,27 @@ export function JobOptions ({ children, initial = {} }: Parent & { initial?: Val
       hint='The smallest goes first.' />
     {children}
     <Input name='ttr' initial={initial.ttr} label='Time to run' placeholder='60s' hint='For each attempt.' />
+    <Input name='retries' initial={initial.retries} label='Retries' type='number' min={0} placeholder="The task's" />
+    <Input name='backOff' initial={initial.backOff} label='Back-off' placeholder="The task's" hint='The first wait.' />
     {jobFields.map(({ name, form }) => <Input key={name} name={name} initial={initial[name]} {...form} />)}
   </Row>
 }
 
 export function jobOptionsIn (values: Values): QueryFor<'POST /tubes/:tube/jobs'> {
-  return { priority: numberOf(values.priority), ttr: values.ttr, ...byOption(({ name }) => values[name]) }
+  const { priority, ttr, retries, backOff } = values
+  return {
+    priority: numberOf(priority),
+    ttr,
+    retries: numberOf(retries),
+    backOff,
+    ...byOption(({ name }) => values[name])
+  }
 }
 
-/** The buttons for an unfinished job. With `isShort`, for table rows, only one of Cancel and Delete is shown. */
+/** The buttons for a job. With `isShort`, for table rows, only one of Cancel and Delete is shown. */
 export function JobActions ({ job, isShort }: { job: Job, isShort?: boolean }): VNode {
   const { id, tube, state } = job
+  if (job.outcome !== null) return <EndJob job={job} action='forget' isShort={isShort} />
   const verb = state === 'buried' ? 'Retry' : 'Promote'
   const kick = <Action
     title={`${verb} job ${id}`}
@@ -95,6 +106,12 @@ const endings = {
     past: 'Deleted',
     effect: 'No worker will get this job.',
     relatives: 'Those that are running may finish.'
+  },
+  forget: {
+    verb: 'Delete',
+    past: 'Deleted',
+    effect: "The job's record and result are removed, and its idempotency key can be used again.",
+    relatives: undefined
   }
 }
 
@@ -106,16 +123,20 @@ function EndJob ({ job, action, isShort }: { job: Job, action: keyof typeof endi
     submit={`${verb} job`}
     isDestructive
     needs={onTube('Delete', tube)}
-    call={() => api('POST /jobs/:id/:action', { id, action })}
+    call={(): Call<unknown> =>
+      // Unlike the route for one job, this one leaves a job alone that has ended since the dialog was opened.
+      action === 'delete'
+        ? api('PATCH /jobs', { body: { action, ids: [id] } })
+        : api('POST /jobs/:id/:action', { id, action: action === 'forget' ? 'delete' : action })}
     done={() => `${past} job ${id}.`}
     next={() => location.pathname + location.search.replace(/&?job=\d+/, '')}>
     <p>{effect} This cannot be undone.</p>
-    {isInFlow(job) && <Notice tone='warning' title='The job is part of a flow.'>
+    {relatives !== undefined && isInFlow(job) && <Notice tone='warning' title='The job is part of a flow.'>
       {job.onChildFailure === 'run'
         ? `Its ancestors run without it, and its unfinished descendants are cancelled. ${relatives}`
         : `All unfinished jobs of the flow are cancelled too. ${relatives}`}
     </Notice>}
-    <BytesView label='Body' bytes={body} />
+    {body && <BytesView label='Body' bytes={body} />}
   </Action>
   return <Opener kind='danger' label={`${verb} job ${id}`} dialog={dialog}>{isShort ? verb : `${verb} job`}</Opener>
 }
@@ -155,16 +176,20 @@ export function RetryAll ({ tube }: { tube: string }): VNode {
   </Action>
 }
 
-export function PauseTube ({ name, isPaused }: { name: string, isPaused: boolean }): VNode {
+export function PauseTube ({ name, isPaused, isEmpty }: { name: string, isPaused: boolean, isEmpty: boolean }): VNode {
   const verb = isPaused ? 'Resume' : 'Pause'
   const dialog = <Action
     title={`${verb} ${name}`}
     submit={verb}
     needs={onTube('Alter', name)}
-    call={({ duration }) =>
+    call={({ duration, force }) =>
       isPaused
         ? api('POST /tubes/:tube/resume', { tube: name })
-        : api('POST /tubes/:tube/pause', { tube: name, body: { duration } })}
+        : api('POST /tubes/:tube/pause', {
+          tube: name,
+          query: { force: force === undefined ? undefined : true },
+          body: { duration }
+        })}
     done={() => isPaused ? 'Workers get jobs again.' : 'The tube is paused.'}>
     {isPaused
       ? <p>Workers get jobs again at once.</p>
@@ -173,6 +198,7 @@ export function PauseTube ({ name, isPaused }: { name: string, isPaused: boolean
         label='Duration'
         placeholder='Until it is resumed'
         hint='Workers get no new jobs for this long, such as 10m. Jobs can still be put.' />}
+    {isEmpty && <Checkbox name='force' label='Pause it although it has no jobs and no workers' />}
   </Action>
   return <Opener icon={isPaused ? 'play' : 'pause'} dialog={dialog}>{verb}</Opener>
 }

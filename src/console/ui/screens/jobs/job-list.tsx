@@ -1,4 +1,4 @@
-/** The jobs of a tube: the first ones of each state, or those that contain a text. */
+/** The jobs of a tube: the next ones of each state, or those with a state, a fairness key or a text. */
 import type { VNode } from 'preact'
 import type { Job } from '../../../api/schemas/jobs.ts'
 import { Opener } from '../../components/action.tsx'
@@ -7,59 +7,57 @@ import { Excerpt, excerptBytes } from '../../components/bytes.tsx'
 import { AddressForm, Input, Row } from '../../components/fields.tsx'
 import { Icon } from '../../components/icon.tsx'
 import { Loaded } from '../../components/page.tsx'
+import { Pager } from '../../components/pager.tsx'
 import { actionsColumn, linkColumn, numberColumn, Table, timeColumn } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api } from '../../state/api.ts'
 import { refreshAll, usePolled } from '../../state/polling.ts'
 import { count, type Known, sum } from '../../text/format.ts'
 import { FindJob, JobActions, RetryAll } from './job-actions.tsx'
-import { byAttention, JobResult, JobState, stateOf } from './job.tsx'
+import { byAttention, JobResult, JobState } from './job.tsx'
 import { useSelection } from './selection.tsx'
 
-export type CountOf = (name: Job['state'] | 'completed') => Known
+export type CountOf = (state: Job['state']) => Known
+type Filter = { tube: string, state: Tab | undefined, key: string | undefined }
 
-const states: Record<Job['state'] | 'all', string> = {
+/** The tab `failed` includes the buried jobs. */
+const tabs = {
   all: 'Unfinished',
-  ready: 'Waiting',
-  reserved: 'Active',
+  ready: 'Ready',
+  reserved: 'Reserved',
   delayed: 'Delayed',
-  buried: 'Failed',
   blocked: 'Blocked',
-  failed: 'Child failed',
-  done: 'Completed'
+  failed: 'Failed',
+  done: 'Done',
+  cancelled: 'Cancelled'
 }
-const unfinished = ['ready', 'reserved', 'delayed', 'buried', 'blocked', 'failed'] as const
-const emptyTitles: Partial<Record<keyof typeof states, string>> = {
-  failed: 'No jobs with a failed child',
-  done: 'No kept results'
-}
-const emptyHints: Partial<Record<keyof typeof states, string>> = {
-  buried: 'A job is listed here when it has no attempts left. While it waits for a retry, it is delayed.',
-  blocked: 'A job of a flow is blocked until its children have ended. Put a flow with “ringmq jobs put-flow”.',
-  failed: 'A job of a flow is listed here while one of its descendants has failed.',
-  done: 'A completed job is listed only if it keeps its result. Choose “Put job”, and fill in “Keep the result for”.'
-}
+type Tab = Exclude<keyof typeof tabs, 'all'>
 
-const adjectiveOf = (state: Job['state'] | undefined): string => states[state ?? 'all'].toLowerCase()
+const unfinished = ['ready', 'reserved', 'delayed', 'blocked', 'failed'] as const
+const keptHint = 'A job that has ended is listed only if it was put with a time to keep it.'
+const emptyHints: Partial<Record<keyof typeof tabs, string>> = {
+  failed: 'A job is listed here when it or its child has no attempts left. While it waits for a retry, it is delayed.',
+  blocked: 'A job of a flow is blocked until its children have ended. Put a flow with “ringmq jobs put-flow”.',
+  done: keptHint,
+  cancelled: keptHint
+}
 
 export function Jobs ({ tube, countOf }: { tube: string, countOf: CountOf }): VNode {
-  const { query, change, hrefWith } = useAddress()
-  const state = Object.keys(states).find((state): state is Job['state'] => state !== 'all' && state === query.state)
-  // Choosing the state `done` clears the search text, because finished jobs no longer have a body to search.
-  const choose = (state: string): void =>
-    change({ state, cursor: undefined, ...state === 'done' && { text: undefined } })
-  const countOn = (tab: keyof typeof states): Known =>
-    tab === 'all' ? sum(unfinished, countOf) : countOf(tab === 'done' ? 'completed' : tab)
+  const { query: { state: wanted, key, text }, change, hrefWith } = useAddress()
+  const state = wanted === 'buried'
+    ? 'failed'
+    : Object.keys(tabs).find((tab): tab is Tab => tab !== 'all' && tab === wanted)
+  const filter = { tube, state, key: key || undefined }
+  const ofKey = usePolled(key ? api('GET /tubes/:tube/keys/:key', { tube, key }) : undefined)
+  const countIn: CountOf = key ? state => ofKey.data?.[state] : countOf
+  const countOn = (tab: keyof typeof tabs): Known => tab === 'all' ? sum(unfinished, countIn) : countIn(tab)
+  const choose = (state: string): void => change({ state, cursor: undefined })
   return <Card>
     <AddressForm onSubmit={() => setTimeout(refreshAll)}>
-      {state !== 'done' && <input type='hidden' name='state' value={state ?? ''} />}
+      <input type='hidden' name='state' value={state ?? ''} />
       <Row>
-        <Input
-          key={state === 'done'}
-          name='text'
-          label='Contains'
-          initial={query.text}
-          placeholder='Text in the body or last error of an unfinished job' />
+        <Input name='text' label='Contains' initial={text} placeholder='Text in the body or last error' />
+        <Input name='key' label='Fairness key' initial={key} placeholder='Any' />
         <div class='actions'>
           <button type='submit' class='button'>
             <Icon name='search' />Search
@@ -69,36 +67,40 @@ export function Jobs ({ tube, countOf }: { tube: string, countOf: CountOf }): VN
       </Row>
     </AddressForm>
     <div class='toolbar'>
-      <Segments label='State' options={states} value={state ?? 'all'} onChange={choose} countOf={countOn} />
-      {Boolean(countOf('buried')) && <Opener icon='redo' dialog={<RetryAll tube={tube} />}>Retry all failed</Opener>}
+      <Segments label='State' options={tabs} value={state ?? 'all'} onChange={choose} countOf={countOn} />
+      {!key && Boolean(countOf('buried')) &&
+        <Opener icon='redo' dialog={<RetryAll tube={tube} />}>Retry all failed</Opener>}
     </div>
-    {query.text && state !== 'done'
-      ? <Matches tube={tube} state={state} text={query.text} />
-      : <FirstJobs tube={tube} state={state} />}
+    {text ? <Matches filter={filter} text={text} /> : <Listed filter={filter} />}
   </Card>
 }
 
-function FirstJobs ({ tube, state }: { tube: string, state: Job['state'] | undefined }): VNode {
-  const query = { state, limit: state === undefined ? 25 : 500, truncate: excerptBytes }
+function Listed ({ filter: { tube, state, key } }: { filter: Filter }): VNode {
+  const { query: { cursor } } = useAddress()
+  // Without a filter, a backlog in one state must not hide the others.
+  const next = state === undefined && key === undefined
+  const query = { state, key, ...next ? { next, limit: 25 } : { cursor, limit: 500 }, truncate: excerptBytes }
   const jobs = usePolled(api('GET /tubes/:tube/jobs', { tube, query }))
-  const empty = <Empty icon='jobs' title={emptyTitles[state ?? 'all'] ?? `No ${adjectiveOf(state)} jobs`}>
-    {emptyHints[state ?? 'all'] ?? 'Choose “Put job” to add one.'}
-  </Empty>
   return <Loaded from={jobs}>
-    {({ items, total }) =>
+    {({ items, total, cursor }) =>
       <>
-        <JobTable items={items} empty={empty} />
-        {total > items.length &&
-          <footer>The list shows the first {count(items.length)} of {count(total)} jobs.</footer>}
-        {state === 'done' && items.length > 0 &&
-          <footer>Only jobs that were put with “Keep the result for” are listed, including cancelled ones.</footer>}
+        <JobTable
+          items={items}
+          empty={
+            <Empty icon='jobs' title={`No ${state ?? 'unfinished'} jobs${total > 0 ? ' on this page' : ''}`}>
+              {emptyHints[state ?? 'all'] ?? 'Choose “Put job” to add one.'}
+            </Empty>
+          } />
+        {next && total > items.length &&
+          <footer>These are the next {count(items.length)} of {count(total)} jobs. Choose a state to see all.</footer>}
+        {!next && <Pager cursor={cursor} />}
       </>}
   </Loaded>
 }
 
-function Matches ({ tube, ...search }: { tube: string, text: string, state?: Exclude<Job['state'], 'done'> }): VNode {
+function Matches ({ filter: { tube, ...search }, text }: { filter: Filter, text: string }): VNode {
   const { query: { cursor }, change } = useAddress()
-  const query = { ...search, cursor, truncate: excerptBytes }
+  const query = { ...search, text, cursor, truncate: excerptBytes }
   // Fetch the result once instead of polling, because a search makes the broker read many job bodies.
   const matches = usePolled(api('GET /tubes/:tube/search', { tube, query }), { isConstant: true })
   return <Loaded from={matches}>
@@ -108,8 +110,7 @@ function Matches ({ tube, ...search }: { tube: string, text: string, state?: Exc
           items={items}
           empty={
             <Empty icon='search' title={cursor === undefined ? 'No matches' : 'No further matches'}>
-              None of the {search.state === 'failed' ? 'blocked' : adjectiveOf(search.state)}{' '}
-              jobs that were examined contains this text.
+              None of the {search.state ?? 'unfinished'} jobs that were examined contains this text.
             </Empty>
           } />
         {next !== null && <footer>
@@ -122,7 +123,7 @@ function Matches ({ tube, ...search }: { tube: string, text: string, state?: Exc
 
 function JobTable ({ items, empty }: { items: readonly Job[], empty: VNode }): VNode {
   const { hrefWith } = useAddress()
-  const isDone = items[0]?.state === 'done'
+  const isDone = items.every(job => job.outcome !== null)
   const selection = useSelection(items)
   return <>
     {selection?.toolbar}
@@ -137,7 +138,7 @@ function JobTable ({ items, empty }: { items: readonly Job[], empty: VNode }): V
         {
           title: 'State',
           width: 116,
-          value: stateOf,
+          value: job => job.state,
           cell: job => <JobState job={job} />
         },
         items.some(job => job.key !== null) &&
@@ -145,23 +146,28 @@ function JobTable ({ items, empty }: { items: readonly Job[], empty: VNode }): V
         items.some(job => job.holdsKey) &&
         { title: 'Holds key', width: 100, isMinor: true, value: job => job.holdsKey ? 'yes' : '' },
         {
-          title: isDone ? 'Result' : 'Body',
+          title: 'Body',
           cell: job =>
             <a class='plain' href={hrefWith({ job: job.id })} tabIndex={-1}>
-              {isDone ? <JobResult job={job} /> : <Excerpt bytes={job.body} />}
+              {job.body === null ? <span class='muted'>not kept</span> : <Excerpt bytes={job.body} />}
             </a>
         },
-        items.some(job => job.lastError !== null) &&
-        { title: 'Last error', wraps: true, isMinor: true, cell: job => job.lastError },
+        items[0]?.state === 'done' && { title: 'Result', cell: job => <JobResult job={job} /> },
+        items.some(job => job.error !== null) &&
+        { title: 'Last error', wraps: true, isMinor: true, cell: job => job.error },
         numberColumn('Attempts', job => job.attempts, { width: 88, isMinor: true }),
         !isDone && numberColumn('Priority', job => job.priority, { width: 84, isMinor: true }),
-        timeColumn(isDone ? 'Ended' : 'Put', job => job.createdMs, { width: 144, isNumber: true, isMinor: true }),
+        timeColumn(isDone ? 'Ended' : 'Put', job => (isDone ? job.endMs : job.putMs) ?? job.createdMs, {
+          width: 144,
+          isNumber: true,
+          isMinor: true
+        }),
         items.some(job => job.dueMs !== null) &&
         numberColumn('Due', job => job.dueMs, {
           width: 124,
           cell: job => job.dueMs !== null && <Time ms={job.dueMs} />
         }),
-        !isDone && { ...actionsColumn<Job>(172, job => <JobActions job={job} isShort />), isMinor: true }
+        { ...actionsColumn<Job>(isDone ? 96 : 172, job => <JobActions job={job} isShort />), isMinor: true }
       ]} />
   </>
 }

@@ -14,55 +14,37 @@ import { useList, usePolled } from '../../state/polling.ts'
 import { count, dateTime, duration } from '../../text/format.ts'
 import { JobActions } from './job-actions.tsx'
 
-/** The badge colour for each job state or outcome. Jobs are sorted in this order, those needing attention first. */
+/** The badge colour for each state. Jobs are sorted in this order, those needing attention first. */
 const tones = {
+  buried: 'bad',
   failed: 'bad',
-  'child failed': 'bad',
-  active: 'info',
-  waiting: 'good',
+  reserved: 'info',
+  ready: 'good',
   delayed: undefined,
   blocked: undefined,
   cancelled: 'warning',
-  completed: undefined,
+  done: undefined,
   unknown: undefined
-} as const satisfies Record<string, Tone | undefined>
+} as const satisfies Record<JobStatus['state'], Tone | undefined>
 const order = Object.keys(tones)
 
-/** The console calls the states what the dashboards of other job queues call them. */
-const stateNames = {
-  ready: 'waiting',
-  reserved: 'active',
-  delayed: 'delayed',
-  buried: 'failed',
-  blocked: 'blocked',
-  failed: 'child failed',
-  unknown: 'unknown'
-} as const
-
-/** Returns a job's state or, if it is done, how it ended: `outcome` in a `Job`, or `verdict` in a `JobStatus`. */
-export function stateOf (job: Job | JobStatus): keyof typeof tones {
-  if (job.state !== 'done') return stateNames[job.state]
-  const end = 'outcome' in job ? job.outcome : job.verdict
-  return end === 'cancelled' ? end : end === 'completed' || end === 'done' ? 'completed' : 'failed'
-}
-
 export const byAttention = (a: Job | JobStatus, b: Job | JobStatus): number =>
-  order.indexOf(stateOf(a)) - order.indexOf(stateOf(b))
+  order.indexOf(a.state) - order.indexOf(b.state)
 
 export function JobState ({ job }: { job: Job | JobStatus }): VNode {
-  return <Badge tone={tones[stateOf(job)]}>{stateOf(job)}</Badge>
+  return <Badge tone={tones[job.state]}>{job.state}</Badge>
 }
 
 /** Shows a finished job's result in a table. A missing one reads "empty" if the job succeeded, else "no result". */
 export function JobResult ({ job }: { job: Job | JobStatus }): VNode {
-  if (job.resultDropped) return <Badge tone='warning'>result dropped</Badge>
+  if (job.isResultDropped) return <Badge tone='warning'>result dropped</Badge>
   if (job.result !== null) return <Excerpt bytes={job.result} />
-  return <span class='muted'>{stateOf(job) === 'completed' ? 'empty' : 'no result'}</span>
+  return <span class='muted'>{job.state === 'done' ? 'empty' : 'no result'}</span>
 }
 
 export function JobDrawer ({ id }: { id: number }): VNode {
   const details = usePolled(api('GET /jobs/:id', { id }))
-  const footer = details.data && details.data.state !== 'done' && <JobActions job={details.data} />
+  const footer = details.data && <JobActions job={details.data} />
   return <Drawer title={`Job ${id}`} parameter='job' footer={footer}>
     <Loaded from={details}>{job => <Details job={job} />}</Loaded>
   </Drawer>
@@ -71,13 +53,13 @@ export function JobDrawer ({ id }: { id: number }): VNode {
 function Details ({ job }: { job: Job }): VNode {
   const { hrefWith } = useAddress()
   const { id, state, parent } = job
-  const isDone = state === 'done'
+  const isDone = job.outcome !== null
   const why = state === 'blocked' ? 'Why this job waits' : 'Why this job failed'
   return <>
     <Findings title={isDone ? 'How this job ended' : why} findings={job.findings} />
-    {job.lastError !== null && <Notice tone='bad' title='Last error'>
+    {job.error !== null && <Notice tone='bad' title='Last error'>
       <p>
-        <code>{job.lastError}</code>
+        <code>{job.error}</code>
       </p>
     </Notice>}
     {job.stack !== null && <div class='part'>
@@ -96,42 +78,50 @@ function Details ({ job }: { job: Job }): VNode {
         'Debounce id': job.debounceId,
         Parent: parent !== null && <a href={hrefWith({ job: parent })}>Job {parent}</a>,
         'If a child fails': job.children > 0 && (job.onChildFailure === 'run' ? 'Runs anyway' : 'Waits for its retry'),
-        [isDone ? 'Ended at' : 'Put at']: dateTime(job.createdMs),
+        'Put at': job.putMs !== null && dateTime(job.putMs),
+        'Started at': job.startMs !== null && dateTime(job.startMs),
+        'Ended at': job.endMs !== null && dateTime(job.endMs),
+        'Running time': job.startMs !== null && job.endMs !== null && state !== 'cancelled' &&
+          duration(job.endMs - job.startMs),
         'Due at': job.dueMs !== null && dateTime(job.dueMs),
         'Due in': state === 'delayed' && duration(job.remainingMs),
         'Reservation ends in': state === 'reserved' && duration(job.remainingMs),
         ...Object.fromEntries(Object.values(optionFacts(job, isDone))),
         Attempts: job.attempts,
+        Retries: job.retries,
+        'Back-off': job.backOffMs !== null && duration(job.backOffMs),
+        Priority: count(job.priority),
         ...!isDone && {
-          Priority: count(job.priority),
           'Time to run': duration(job.ttrMs),
           Crashes: job.crashes,
           Timeouts: job.timeouts,
           Releases: job.releases,
-          'Times failed': job.buries,
+          'Times buried': job.buries,
           'Times retried or promoted': job.kicks
         }
       }} />
     {job.progress && <BytesView label='Progress' bytes={job.progress} />}
     {job.result && <BytesView label='Result' bytes={job.result} download={api('GET /jobs/:id/result', { id })} />}
-    {!isDone && <BytesView label='Body' bytes={job.body} download={api('GET /jobs/:id/body', { id })} />}
+    {job.body && <BytesView label='Body' bytes={job.body} download={api('GET /jobs/:id/body', { id })} />}
   </>
 }
 
 /** Returns the label and the text of each option. The key stands with the job's other names. */
 const optionFacts = (job: Job, isDone: boolean): Record<Exclude<FieldName, 'key'>, [string, string | false]> => ({
-  keepMs: ['Result is kept for', job.keepMs > 0 && duration(isDone ? job.remainingMs : job.keepMs)],
+  keepMs: [
+    isDone ? 'Kept for another' : 'Kept after its end for',
+    job.keepMs > 0 && duration(isDone ? job.remainingMs : job.keepMs)
+  ],
   keepFailedMs: ['Cancelled if failed for', !isDone && job.keepFailedMs > 0 && duration(job.keepFailedMs)]
 })
 
 /** Names the schedule that has put the job. It may be of another tube, if the job is a child in a flow. */
-function runFacts ({ runKey }: Job): Record<string, VNode | string> {
-  if (runKey === null) return {}
-  const at = runKey.lastIndexOf('@')
-  const name = runKey.slice(0, at)
+function runFacts ({ schedule }: Job): Record<string, VNode | string> {
+  if (schedule === null) return {}
+  const { name, tickMs } = schedule
   return {
     Schedule: <a href={`${link('schedules')}?filter=${encodeURIComponent(name)}`}>{name}</a>,
-    'Planned for': dateTime(Number(runKey.slice(at + 1)))
+    'Planned for': dateTime(tickMs)
   }
 }
 
@@ -162,7 +152,7 @@ function Children ({ job }: { job: Job }): VNode {
                 child.verdict === 'done'
                   ? <JobResult job={child} />
                   : child.progress === null
-                  ? child.lastError
+                  ? child.error
                   : <Excerpt bytes={child.progress} />
             }
           ]} />}

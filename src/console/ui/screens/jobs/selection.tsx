@@ -16,7 +16,7 @@ const changes = [
   { verb: 'Delete', past: 'Deleted', action: 'delete', state: undefined }
 ] as const
 
-const isSelectable = ({ state }: Job): boolean => state !== 'reserved' && state !== 'done'
+const isSelectable = ({ state, outcome }: Job): boolean => state !== 'reserved' && outcome === null
 /** The state is a part of the key, so that a job is no longer selected once an action or a worker has changed it. */
 const keyOf = ({ id, state, attempts, kicks }: Job): string => `${id} ${state} ${attempts} ${kicks}`
 

@@ -14,7 +14,6 @@ import { Hold } from './limits.tsx'
 export function TubeList (): VNode {
   const tubes = useSearchedList(api('GET /tubes'))
   const items = tubes.data?.items
-  const hasFailed = items?.some(tube => tube.failed > 0) ?? false
   return <Page title='Jobs' actions={<Opener kind='primary' icon='plus' dialog={<PutJob />}>Put job</Opener>}>
     <JobCounts countOf={state => items && sum(items, tube => tube[state])} />
     <Card>
@@ -45,11 +44,10 @@ export function TubeList (): VNode {
                 {tube.findings.some(({ code }) => code === 'no-workers') && <Badge tone='warning'>No worker</Badge>}
               </>
           },
-          numberColumn('Waiting', tube => tube.ready, { width: 84 }),
-          numberColumn('Active', tube => tube.reserved, { width: 92, isMinor: true }),
+          numberColumn('Ready', tube => tube.ready, { width: 84 }),
+          numberColumn('Reserved', tube => tube.reserved, { width: 92, isMinor: true }),
           numberColumn('Delayed', tube => tube.delayed, { width: 92, isMinor: true }),
-          hasFailed && { ...troubleColumn('Child failed', 'failed'), width: 108, isMinor: true },
-          troubleColumn('Failed', 'buried'),
+          failedColumn,
           numberColumn('Longest wait', tube => tube.oldestReadyMs, { width: 112, format: duration, isMinor: true }),
           numberColumn('Idle workers', tube => tube.waiting, { isMinor: true }),
           numberColumn('Put', tube => tube.inRate, { width: 84, format: rate, isMinor: true }),
@@ -59,30 +57,24 @@ export function TubeList (): VNode {
   </Page>
 }
 
-/** A table column that shows each tube's number of jobs in a state. The number links to a list of the jobs. */
-function troubleColumn (title: string, state: Job['state']): Column<Tube> {
-  return numberColumn(title, tube => tube[state], {
-    width: 84,
-    cell: tube =>
-      tube[state] === 0
-        ? 0
-        : <a class='toned bad' href={`${link('jobs', tube.name)}?state=${state}`}>{count(tube[state])}</a>
-  })
-}
+/** The number links to a list of the jobs. */
+const failedColumn: Column<Tube> = numberColumn('Failed', tube => tube.failed, {
+  width: 84,
+  cell: ({ name, failed }) =>
+    failed === 0 ? 0 : <a class='toned bad' href={`${link('jobs', name)}?state=failed`}>{count(failed)}</a>
+})
 
 /** Shows the number of jobs in each state. The notes have no verb, so that they fit a count of 1 too. */
 export function JobCounts ({ countOf, children }: Parent & { countOf: (state: Job['state']) => Known }): VNode {
-  const ifAny = (state: Job['state'], label: string, note: string, tone?: 'bad'): VNode | false =>
-    Boolean(countOf(state)) && <Stat label={label} note={note} tone={tone}>{count(countOf(state))}</Stat>
   return <Stats>
-    <Stat label='Waiting' note='ready for a worker'>{count(countOf('ready'))}</Stat>
-    <Stat label='Active' note='reserved by a worker'>{count(countOf('reserved'))}</Stat>
+    <Stat label='Ready' note='waiting for a worker'>{count(countOf('ready'))}</Stat>
+    <Stat label='Reserved' note='running in a worker'>{count(countOf('reserved'))}</Stat>
     <Stat label='Delayed' note='due later'>{count(countOf('delayed'))}</Stat>
-    <Stat label='Failed' note='set aside until retried' tone={Boolean(countOf('buried')) && 'bad'}>
-      {count(countOf('buried'))}
+    <Stat label='Failed' note='buried, or with a buried child' tone={Boolean(countOf('failed')) && 'bad'}>
+      {count(countOf('failed'))}
     </Stat>
-    {ifAny('blocked', 'Blocked', 'waiting for other jobs')}
-    {ifAny('failed', 'Child failed', 'waiting for a failed child', 'bad')}
+    {Boolean(countOf('blocked')) &&
+      <Stat label='Blocked' note='waiting for other jobs'>{count(countOf('blocked'))}</Stat>}
     {children}
   </Stats>
 }

@@ -25,7 +25,7 @@ export function Tube ({ name, tab = 'jobs' }: { name: string, tab: string | unde
   // have schedules, and the user can still set its limits.
   const isEmpty = details.problem?.status === 404
   const tube = details.data
-  const countOf: CountOf = name => name === 'completed' ? tube?.completed : tube?.[name] ?? 0
+  const countOf: CountOf = state => tube?.[state] ?? 0
   const content = (): VNode =>
     <>
       <Findings title='This tube needs attention' findings={tube?.findings ?? []} />
@@ -46,7 +46,7 @@ export function Tube ({ name, tab = 'jobs' }: { name: string, tab: string | unde
     badges={tube && <Hold tube={tube} />}
     actions={
       <>
-        {(tube || isEmpty) && <PauseTube name={name} isPaused={Boolean(tube?.pauseLeftMs)} />}
+        {(tube || isEmpty) && <PauseTube name={name} isPaused={Boolean(tube?.pauseLeftMs)} isEmpty={isEmpty} />}
         <Opener kind='primary' icon='plus' dialog={<PutJob tube={name} />}>Put job</Opener>
       </>
     }>

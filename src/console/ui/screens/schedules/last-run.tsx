@@ -13,7 +13,7 @@ export function RunState ({ run }: { run: Run }): VNode | null {
   const { verdict, lastError } = run
   if (hasFailed(run)) return <Badge tone='bad'>failed</Badge>
   if (verdict === 'cancelled') return <Badge tone='warning'>cancelled</Badge>
-  if (verdict === 'done') return <Badge tone='good'>completed</Badge>
+  if (verdict === 'done') return <Badge tone='good'>done</Badge>
   if (verdict !== 'pending') return null
   return lastError === null ? <Badge>unfinished</Badge> : <Badge tone='warning'>retrying</Badge>
 }

@@ -79,6 +79,8 @@ export function JobFields ({ schedule }: { schedule: OfJobs | undefined }): VNod
       initial={schedule && {
         priority: String(schedule.priority),
         ttr: typedDuration(schedule.ttrMs),
+        retries: schedule.retries?.toString(),
+        backOff: schedule.backOffMs === 0 ? '0' : typedDuration(schedule.backOffMs),
         ...typedOptions(schedule, typedDuration)
       }} />
   </>
