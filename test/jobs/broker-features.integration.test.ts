@@ -3,8 +3,10 @@ import net from 'node:net'
 import t from 'tap'
 import { clusterAt } from '../../src/client/cluster/cluster-options.ts'
 import { Cluster } from '../../src/client/cluster/cluster.ts'
+import { timingOf } from '../../src/client/schedule-timing.ts'
 import type { NewFlowJob } from '../../src/jobs/storage/storage-features.ts'
 import { jobFind } from '../../src/protocol/apis/jobs.ts'
+import { jobBounds } from '../../src/protocol/domain/job-bounds.ts'
 import { Brokers } from '../support/brokers.ts'
 import { openBroker } from '../broker/kit.ts'
 import { LineClient } from '../net/beanstalk/line-client.ts'
@@ -118,4 +120,53 @@ t.test('a beanstalkd worker that reconnects and deletes its job continues the fl
   await until(async () => (await storage.find(parent - 1))?.state === 'ready', 'the worker is lost')
   t.match(await second!.ask(`delete ${parent - 1}`), /^DELETED/)
   t.match(await storage.find(parent), { state: 'ready' })
+})
+
+t.test("a job's own retries come back with its claim, also from a flow and a schedule", async t => {
+  const storage = await openStorage(t, (await openBroker(t)).address)
+  const own = { retries: 0, backOffMs: 2 ** 33 }
+  await storage.put([newJob('a', own), newJob('a')])
+  await storage.putFlow([{ ...newJob('a', { retries: 7 }), parent: 1 }, newJob('b')], 'fail')
+  const timing = timingOf({ every: '1d' }, 'jobs')
+  const flow = { descendants: [{ ...newJob('a', { backOffMs: 0 }), parent: 1 }], onChildFailure: 'fail' } as const
+  await storage.setSchedule({ name: 'single', job: newJob('a', own), timing })
+  await storage.setSchedule({ name: 'flow', job: newJob('b'), flow, timing })
+  for (const name of ['single', 'flow']) await storage.triggerSchedule(name)
+  t.strictSame(
+    (await take(storage, 'a', 9)).map(({ retries, backOffMs }) => [retries, backOffMs]),
+    [[0, 2 ** 33], [undefined, undefined], [7, undefined], [0, 2 ** 33], [undefined, 0]]
+  )
+  t.hasStrict((await storage.findSchedule('single'))!.job, own)
+  t.notOk('retries' in (await storage.findSchedule('flow'))!.job)
+})
+
+t.test('a batch of 24 MiB in two tubes is stored whole, or not at all', async t => {
+  const storage = await openStorage(t, (await openBroker(t)).address)
+  const body = Buffer.alloc(jobBounds.flowBytesMax / 4)
+  const batch = ['a', 'a', 'b', 'b'].map(topic => newJob(topic, { body }))
+  await storage.put([newJob('b', { uniqueId: 'used' })])
+  const other = { ...batch[3]!, uniqueId: 'used', mustMatch: true }
+  await t.rejects(storage.put(batch.with(3, other)), { code: 'IDEMPOTENCY_KEY_USED' })
+  t.same([...await storage.counts()].map(([topic, { ready }]) => [topic, ready]), [['b', 1]])
+  t.same(await storage.put(batch), [2, 3, 4, 5])
+})
+
+t.test('the metrics count attempts by outcome, and failed jobs with the buried ones', async t => {
+  const broker = await openBroker(t)
+  const storage = await openStorage(t, broker.address)
+  const ids = await storage.put([kept, kept, kept, kept])
+  const [done, buried, retried] = await take(storage, 'a', 3)
+  await end(storage, done, resultOf('ok'))
+  await end(storage, buried, { to: 'buried' })
+  await end(storage, retried, { to: 'ready', delayMs: hourMs })
+  await storage.cancel(ids[3]!)
+  const lines = (await (await fetch(`http://${broker.address}/metrics`)).text()).split('\n')
+  const expected = [
+    ...['failed', 'done', 'cancelled', 'completed_total', 'cancelled_total'].map(name => `${name}{tube="a"} 1`),
+    ...['completed', 'retried', 'failed'].map(outcome => `attempts_total{tube="a",outcome="${outcome}"} 1`),
+    'attempts_total{tube="a",outcome="cancelled"} 0',
+    'wait_seconds_bucket{tube="a",le="+Inf"} 3',
+    'run_seconds_count{tube="a"} 3'
+  ]
+  t.same(expected.filter(line => !lines.includes(`ringmq_tube_${line}`)), [])
 })
