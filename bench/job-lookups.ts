@@ -1,6 +1,6 @@
 /**
- * `npm run bench job-lookups`: what `task.get`, a page of `task.list` and `empty({ key })` cost for a small tenant, while
- * another tenant has 100,000 and then a million jobs in the same tube. Meanwhile jobs pass through another tube.
+ * `npm run bench job-lookups`: what `task.get`, a page of `task.list` and `empty({ key })` cost for a small tenant,
+ * while another tenant has 100,000 and then a million jobs in the same tube. Meanwhile jobs pass through another tube.
  */
 import { JobQueue, Task } from '../src/jobs/index.ts'
 import { benchOptions, figure, median } from './harness.ts'

@@ -6,6 +6,8 @@ export const requestJobsMax = 10_000
 
 /** On the wire, each name in the following lists is encoded as its index. */
 export const jobStates = ['ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed', 'done'] as const
+/** Here `done` means completed, and `failed` includes the jobs that have ended as failed. */
+export const exactStates = [...jobStates, 'cancelled'] as const
 export const jobOutcomes = [undefined, 'completed', 'failed', 'cancelled'] as const
 export const childFailurePolicies = [undefined, 'fail', 'run'] as const
 export const tubeHolds = [undefined, 'pause', 'concurrency', 'rate', 'keyConcurrency', 'keyRate', 'keyHold'] as const

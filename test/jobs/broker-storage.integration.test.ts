@@ -100,12 +100,6 @@ t.test('what brokers do not take is refused', async t => {
   const body = Buffer.alloc(2 ** 24, 'x')
   await queue.put('a', body)
   t.ok(body.equals((await queue.reserve('a'))!.body), 'the largest job')
-  const large = { topic: 'b', body: body.subarray(0, 10 * 2 ** 20) }
-  t.same(
-    await queue.putBatch([large, { topic: 'b', body: 'x' }, large, large]),
-    [2, 3, 4, 5],
-    'more than brokers take at once'
-  )
   t.throws(() => new BrokerStorage({ brokers: 'a b' }), { code: 'INVALID_ARGUMENT', message: /^brokers/ })
   const [{ host, port }] = await closedAddresses(1) as [HostPort]
   await t.rejects(

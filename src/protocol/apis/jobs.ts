@@ -3,10 +3,9 @@
  * file exports is registered in `apis`.
  */
 import { defineApi } from '../api.ts'
-import { attemptOutcomes } from '../domain/attempt-figures.ts'
-import { keyCountNames, recordStates } from '../domain/record-states.ts'
 import {
   childFailurePolicies,
+  exactStates,
   jobOutcomes,
   jobsError,
   jobStates,
@@ -21,7 +20,7 @@ import {
 } from '../jobs.ts'
 import { array, bool, byteString, type Field, int16, int32, int64, oneOf, string, struct } from '../schema.ts'
 
-const countsBy = <Name extends string>(names: readonly Name[]) =>
+const countsBy = <const Name extends string>(names: readonly Name[]) =>
   Object.fromEntries(names.map(name => [name, int64()])) as Record<Name, Field<number>>
 
 /**
@@ -211,7 +210,7 @@ export const jobFind = defineApi({
       /** The cursor of the previous response, or empty. */
       cursor: string(),
       /** If not empty, the exact states to search, in place of `state` and `inAnyState`. */
-      states: array(oneOf(recordStates, orNull)).or([]).tagged(0),
+      states: array(oneOf(exactStates, orNull)).or([]).tagged(0),
       /** Whether jobs that have ended are searched too. */
       withFinished: bool().tagged(1),
       /** If not empty, only the jobs with this fairness key are searched. */
@@ -346,9 +345,10 @@ export const jobTubes = defineApi({
       cancelled: int64().tagged(10),
       givenUp: int64().tagged(11),
       /** The attempts that have ended since the election of the current leader, by outcome. */
-      attempts: struct(countsBy(attemptOutcomes)).nullable().tagged(12),
+      attempts: struct(countsBy(['completed', 'retried', 'failed', 'stalled', 'postponed', 'cancelled'])).nullable()
+        .tagged(12),
       /** The jobs of the request's `key`, by their exact state. `givenUp` is the part of `failed` that has ended. */
-      ofKey: struct(countsBy(keyCountNames)).nullable().tagged(13)
+      ofKey: struct(countsBy([...exactStates, 'givenUp'])).nullable().tagged(13)
     }).or([]),
     /** The number of tubes that `limit` left out. */
     omitted: int32().or(0),

@@ -2,6 +2,7 @@
  * After the faults, and with a worker waiting at each tube, a moment comes at which no work is left: no condition or
  * open slot remains, nothing is overdue, no job could be reserved, and no cancellation of a flow is half done.
  */
+import { resultIdOf } from '../../../src/actors/partition/jobs/job-slots.ts'
 import { SlotState } from '../../../src/storage/pending/slots.ts'
 import { holdMsMax } from '../clients/flow-worker.ts'
 import { blocksParent, childrenOf, isNeeded, isUnfinished, outcomeOf, parentOf, runsAnyway } from '../flow-view.ts'
@@ -48,6 +49,7 @@ function problemOf (id: number, slot: PlainSlot, slots: Step['slots'], dateMs: n
     if (run?.state === SlotState.job && run.due > dateMs) return undefined
   }
   if (state === SlotState.limits || state === SlotState.receipt) return undefined
+  if (state === SlotState.result) return outcomeOf(slots.get(id - resultIdOf(0))) ? undefined : 'outlasts its job'
   const parent = parentOf(slots, slot)
   const children = slot.tube === '' ? [] : childrenOf(slots, id)
   if (isUnfinished(slot)) {

@@ -246,7 +246,7 @@ export class JobAdmission {
       return `at most ${keptKeysMax} finished jobs may keep their idempotency keys: shorten keep, or delete some`
     }
     return idempotencyKeysBytes >= idempotencyKeysBytesMax && jobs.some(({ ownId }) => ownId !== '')
-      ? `the idempotency keys of all jobs may have ${idempotencyKeysBytesMax} bytes: let workers catch up, or shorten keep`
+      ? `the idempotency keys of all jobs may have ${idempotencyKeysBytesMax} bytes: finish jobs, or shorten keep`
       : undefined
   }
 

@@ -157,7 +157,7 @@ export class NewJobs {
     out.turnEnd()
   }
 
-  /** Looks for a duplicate with `mustMatch` whose value differs. `unread` has the stored jobs that must be read first. */
+  /** Looks for a duplicate with `mustMatch` whose value differs. `unread` has the slots that must be read first. */
   #compare (
     jobs: readonly NewJob[],
     { ids, known }: JobNumbers,

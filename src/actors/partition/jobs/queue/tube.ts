@@ -66,8 +66,8 @@ export type JobCounts = Readonly<Record<JobState | 'urgent' | 'cancelled' | 'giv
 export const noCounts = (): number[] => [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]
 
 export function countsOf (byStatus: readonly number[]): JobCounts {
-  const [, , plain = 0, urgent = 0, delayed = 0, buried = 0, blocked = 0, failed = 0, ...rest] = byStatus
-  const [completed = 0, cancelled = 0, givenUp = 0, reserved = 0] = rest
+  const [, , plain = 0, urgent = 0, delayed = 0, buried = 0, blocked = 0, failed = 0] = byStatus
+  const { 8: completed = 0, 9: cancelled = 0, 10: givenUp = 0, 11: reserved = 0 } = byStatus
   const done = completed + cancelled + givenUp
   return { urgent, ready: plain + urgent, delayed, buried, blocked, failed, done, cancelled, givenUp, reserved }
 }
