@@ -103,7 +103,9 @@ function consumedBytes ({ api, response }: Throttled): number {
   } else if (api === apis.backupRead) {
     bytes = (response as ResponseOf<typeof apis.backupRead>).data?.length ?? 0
   } else if (api === apis.jobFind) {
-    for (const { body } of (response as ResponseOf<typeof apis.jobFind>).jobs ?? []) bytes += body.length
+    for (const { body, value } of (response as ResponseOf<typeof apis.jobFind>).jobs ?? []) {
+      bytes += body.length + (value?.length ?? 0)
+    }
   } else if (api === apis.scheduleControl) {
     const { template } = response as ResponseOf<typeof apis.scheduleControl>
     bytes = template?.value?.length ?? 0
