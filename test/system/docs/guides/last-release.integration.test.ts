@@ -35,6 +35,9 @@ const cutoff: Break = {
   }
 }
 
+const keptForWait = (edits: Edits): Break => ({ step: 'Waiting for a job needs `keep`', edits })
+const keptForKey = (edits: Edits): Break => ({ step: "A job's idempotency key needs `keep`", edits })
+
 /** What fails with today's package. */
 const breaks: Readonly<Record<string, Break>> = {
   'docs/guides/sdk.md': {
@@ -42,6 +45,20 @@ const breaks: Readonly<Record<string, Break>> = {
     edits: { ', type StrictRingMQ': '', ': StrictRingMQ': '' }
   },
   'docs/guides/transactions.md': cutoff,
+  'docs/guides/job-limits.md': keptForWait({
+    "{ topic: 'mail', handler: async text => console.log(text) }":
+      "{\n  topic: 'mail',\n  defaultJobOptions: { keep: '1h' },\n  handler: async text => console.log(text)\n}"
+  }),
+  'docs/guides/job-workers.md': keptForWait({ 'retries: 1,': "defaultJobOptions: { keep: '1h' },\n  retries: 1," }),
+  'docs/guides/managing-jobs.md': keptForKey({ 'd --idempotency': 'd --keep 1d --idempotency', '2h --': '2h --keep 1d --' }),
+  'docs/guides/retries.md': keptForWait({ "'anna@example.com' })": "'anna@example.com' }, { keep: '1h' })" }),
+  'examples/jobs-broker.mjs': keptForKey({ "'order-17' }": "'order-17', keep: '1d' }" }),
+  'examples/jobs-control.mjs': keptForWait({ "delay: '100ms' }": "delay: '100ms', keep: '1m' }" }),
+  'examples/jobs-key-rates.mjs': keptForWait({
+    'concurrency: 10,': "concurrency: 10,\n  defaultJobOptions: { keep: '1h' },"
+  }),
+  'examples/jobs-redis.mjs': { step: '`appendonly yes`, or `acceptJobLoss: true`', edits: {} },
+  'examples/services/tasks.mjs': keptForKey({ 'String(id) })': "String(id), keep: '1h' })" }),
   'examples/delayed.mjs': {
     step: "`delayName` is a delayed message's only name",
     edits: { idempotencyKey: 'delayName', 'delayed.cancel({': 'delayed.cancelNamed({' }
@@ -72,9 +89,12 @@ const options: Readonly<Record<string, GuideOptions>> = {
 const notRun: Readonly<Record<string, string>> = {
   'examples/services/group.mjs': "with the step, it is today's example",
   'examples/services/transactions.mjs': "with the step, it is today's example",
+  'examples/services/tasks.mjs': "with the step, it is today's example",
+  'examples/jobs-redis.mjs': "only its comment has changed, which now gives the step",
+  'docs/guides/nestjs.md': "its module and service make the same calls as examples/nestjs, which is unchanged",
   'examples/word-count.mjs': "with the step, it is today's example",
   'examples/webhooks/webhooks.test.mts': 'it has only gained a test of redirects',
-  'README.md': "only its command for Docker has changed, and with the step it is that of today's README",
+  'README.md': "today's README only adds a job to its program, and the step to its command for Docker",
   'docs/security/clients.md': "with the step, its commands are those of today's page",
   'docs/guides/consumer-groups.md': 'its commands are unchanged, and one no longer prints when the offsets expire',
   'docs/guides/from-kafka.md': "today's page only leaves out offsets.retention_minutes, which works as before",

@@ -43,8 +43,9 @@ export const target: Target = {
         edit(
           'app.module.ts',
           code =>
-            "import { RemindersService } from './reminders.service.js'\nimport { RingMQModule } from './ringmq.module.js'\n" +
-            code.replace('imports: [', '$&RingMQModule, ').replace('providers: [', '$&RemindersService, ')
+            "import { RemindersService, RemindersTube } from './reminders.service.js'\n" +
+            "import { RingMQModule } from './ringmq.module.js'\n" +
+            code.replace('imports: [', '$&RingMQModule, ').replace('providers: [', '$&RemindersTube, RemindersService, ')
         )
         edit('main.ts', code => code.replace(/app\.listen\(.*\)/, "app.enableShutdownHooks().listen(0, '127.0.0.1')"))
         await project.output(['npm', 'run', 'build'])
