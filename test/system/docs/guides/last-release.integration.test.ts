@@ -50,7 +50,10 @@ const breaks: Readonly<Record<string, Break>> = {
       "{\n  topic: 'mail',\n  defaultJobOptions: { keep: '1h' },\n  handler: async text => console.log(text)\n}"
   }),
   'docs/guides/job-workers.md': keptForWait({ 'retries: 1,': "defaultJobOptions: { keep: '1h' },\n  retries: 1," }),
-  'docs/guides/managing-jobs.md': keptForKey({ 'd --idempotency': 'd --keep 1d --idempotency', '2h --': '2h --keep 1d --' }),
+  'docs/guides/managing-jobs.md': keptForKey({
+    'd --idempotency': 'd --keep 1d --idempotency',
+    '2h --': '2h --keep 1d --'
+  }),
   'docs/guides/retries.md': keptForWait({ "'anna@example.com' })": "'anna@example.com' }, { keep: '1h' })" }),
   'examples/jobs-broker.mjs': keptForKey({ "'order-17' }": "'order-17', keep: '1d' }" }),
   'examples/jobs-control.mjs': keptForWait({ "delay: '100ms' }": "delay: '100ms', keep: '1m' }" }),
@@ -90,8 +93,8 @@ const notRun: Readonly<Record<string, string>> = {
   'examples/services/group.mjs': "with the step, it is today's example",
   'examples/services/transactions.mjs': "with the step, it is today's example",
   'examples/services/tasks.mjs': "with the step, it is today's example",
-  'examples/jobs-redis.mjs': "only its comment has changed, which now gives the step",
-  'docs/guides/nestjs.md': "its module and service make the same calls as examples/nestjs, which is unchanged",
+  'examples/jobs-redis.mjs': 'only its comment has changed, which now gives the step',
+  'docs/guides/nestjs.md': 'its module and service make the same calls as examples/nestjs, which is unchanged',
   'examples/word-count.mjs': "with the step, it is today's example",
   'examples/webhooks/webhooks.test.mts': 'it has only gained a test of redirects',
   'README.md': "today's README only adds a job to its program, and the step to its command for Docker",

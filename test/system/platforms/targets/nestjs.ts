@@ -45,7 +45,10 @@ export const target: Target = {
           code =>
             "import { RemindersService, RemindersTube } from './reminders.service.js'\n" +
             "import { RingMQModule } from './ringmq.module.js'\n" +
-            code.replace('imports: [', '$&RingMQModule, ').replace('providers: [', '$&RemindersTube, RemindersService, ')
+            code.replace('imports: [', '$&RingMQModule, ').replace(
+              'providers: [',
+              '$&RemindersTube, RemindersService, '
+            )
         )
         edit('main.ts', code => code.replace(/app\.listen\(.*\)/, "app.enableShutdownHooks().listen(0, '127.0.0.1')"))
         await project.output(['npm', 'run', 'build'])

@@ -65,7 +65,7 @@ export const target: Target = {
       const address = ready.exec(await broker.until(ready))![1]!
       const [program] = /^\/\/ hello\.mjs[^]*?(?=^```)/m.exec(readFileSync(join(root, 'README.md'), 'utf8'))!
       project.write('checkout/hello.mjs', program.replace('127.0.0.1:9092', address))
-      t.equal(await project.output([...inCheckout, ...node, 'hello.mjs'], env), 'check payment\n')
+      t.equal(await project.output([...inCheckout, ...node, 'hello.mjs'], env), 'welcome, anna\ncheck payment\n')
     })
 
     await t.test('files, the console and a backup', async t => await testStorage(t, project, { ringmq, env }))
