@@ -77,7 +77,7 @@ export const recordChecks: Record<string, (t: Test, queue: JobQueue) => Promise<
     const [done, buried, reserved, cancelled, ready] = await task.putBatch(
       [1, 2, 3, 4, 5].map(n => ({ value: { n }, idempotencyKey: `k${n}`, keep, priority: 10 }))
     )
-    const delayed = await task.put({ n: 6 }, { delay: '1h', debounceId: 'd' })
+    const delayed = await task.put({ n: 6 }, { delay: '1h' })
     const jobs = await queue.reserveBatch(topic, 3)
     await queue.complete(jobs[0]!, '"sent"')
     await queue.bury(jobs[1]!, { error: 'no' })
@@ -93,8 +93,8 @@ export const recordChecks: Record<string, (t: Test, queue: JobQueue) => Promise<
     t.hasStrict(await task.get(buried!), record)
     t.hasStrict(await task.get(reserved!), { state: 'reserved', progress: 50 })
     t.hasStrict(await queue.get(cause.id), { parent: failed, body: Buffer.from(child.body) })
-    const { dueMs, debounceId } = (await task.get(delayed))!
-    t.strictSame([Math.round((dueMs! - Date.now()) / 3_600_000), debounceId], [1, 'd'])
+    const { dueMs } = (await task.get(delayed))!
+    t.equal(Math.round((dueMs! - Date.now()) / 3_600_000), 1)
     const lists = { done, reserved, cancelled, ready, delayed, blocked }
     for (const [state, id] of Object.entries(lists)) {
       t.strictSame(await idsIn(queue, topic, { state } as ListOptions), [id], state)
