@@ -227,7 +227,7 @@ export class QueueCore {
   async #put<J extends NewJob, T> (jobs: readonly J[], request: PutRequest<J, T>): Promise<T> {
     const [bytes, startMs] = [bytesOf(jobs), systemClock.monotonicMs()]
     const send = (jobs: readonly J[]): Promise<T> =>
-      this.#send(storage => request(storage, jobs), putting(jobs, bytes, currentHandler.getStore()?.job.id), bytes)
+      this.#send(storage => request(storage, jobs), putting(jobs, currentHandler.getStore()?.job.id), bytes)
     let failure: unknown
     try {
       const response =

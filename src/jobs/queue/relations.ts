@@ -7,7 +7,7 @@ import type { Label, Relations } from './call-order.ts'
 
 const anyChange = 'change'
 export const anyPut = 'put'
-/** A put that the storage does not have yet as a whole. Later puts must not overtake it. */
+/** A put that the storage does not have yet. Later puts must not overtake it. */
 const heldPut = 'held put'
 /** A call that may end a job, and that the storage does not have yet. It may make a job ready. */
 const heldEnding = 'held ending'
@@ -21,9 +21,6 @@ const freeing = (topic: string, key?: string): Label =>
 const followUp = (id: Label): Label => `follow-up ${id}`
 const setting = (topic: string): Label => `setting ${topic}`
 const keyCall = (verb: 'put' | 'cancel', topic: string, key: string): Label => `${verb} ${topic} ${key}`
-
-/** A storage may store a larger put in several steps. */
-export const atomicBytesMax = 16 * 2 ** 20
 
 const changing = (labels: readonly Label[], endings: readonly Label[] = []): Relations => ({
   after: labels,
@@ -86,9 +83,9 @@ export const behindPuts = (relations: Relations, { putsInSteps, isPartlyDown }: 
 const whileWaiting = [heldPut]
 
 /** @param handledId  the job whose handler makes the put */
-export function putting (jobs: ReadonlyArray<Omit<NewJob, 'delayMs'>>, bytes: number, handledId?: number): Relations {
+export function putting (jobs: ReadonlyArray<Omit<NewJob, 'delayMs'>>, handledId?: number): Relations {
   const after: Label[] = [heldPut]
-  const labels: Label[] = bytes > atomicBytesMax ? [anyChange, anyPut, heldPut] : [anyChange, anyPut]
+  const labels: Label[] = [anyChange, anyPut]
   if (handledId !== undefined) labels.push(followUp(handledId))
   let lastTopic: string | undefined
   for (const { topic, uniqueId, debounceId } of jobs) {

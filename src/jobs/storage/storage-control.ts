@@ -72,8 +72,6 @@ export interface ControlStorage {
   setPaused(topic: string, isPaused: boolean): Promise<void>
   /** Returns whether a topic is paused. */
   isPaused(topic: string): Promise<boolean>
-  /** Returns up to `count` blocked jobs that have a buried descendant, and at least one if any exists. */
-  failed?(topic: string, count: number): Promise<JobInfo[]>
   /**
    * Returns one page of a search. It examines about 1,000 jobs or 4 MiB, so that it holds up no other call, and its cost
    * does not grow with the number of stored jobs. A `key` or `state` with few jobs needs few pages. A job that matches

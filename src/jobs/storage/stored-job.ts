@@ -81,8 +81,6 @@ export interface JobInfo extends StoredJob {
   readonly progress?: Buffer | undefined
   /** The stack trace of the last error. Lists of jobs may omit it. */
   readonly stack?: string | undefined
-  /** True for a buried job that was put with a `debounceId`. A kick runs it even after a newer job with that id. */
-  readonly wasDebounced?: boolean | undefined
 }
 
 /** A job that has ended, and is kept. It has `body` only if the storage still has the value that it was put with. */

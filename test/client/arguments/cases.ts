@@ -417,6 +417,6 @@ export const storeNothing: Readonly<Record<string, readonly string[]>> = {
     'getSchedule'
   ],
   BrokerClock: ['advance'],
-  Task: ['get', 'list', 'waitFor', 'on', 'off'],
+  Task: ['get', 'list', 'waitFor', 'waitUntilReady', 'on', 'off'],
   JobContext: ['results']
 }

@@ -270,6 +270,9 @@ const table: Record<string, [Subject, Record<string, unknown[]>]> = {
     on: ['failed', work],
     off: ['failed', work],
     start: [],
+    waitUntilReady: [{}],
+    pause: [],
+    resume: [],
     close: [{}]
   }]
 }
