@@ -2,7 +2,7 @@
 import type { RecordState } from '../../protocol/domain/record-states.ts'
 import type { NewJob } from './new-job.ts'
 import type { ChildFailurePolicy, NewFlowJob, NewSchedule, JobScheduleInfo } from './storage-features.ts'
-import type { JobInfo, StoredRecord } from './stored-job.ts'
+import type { StoredRecord } from './stored-job.ts'
 
 /** The result of a put. */
 export interface AddedJob {

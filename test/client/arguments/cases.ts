@@ -358,7 +358,7 @@ export const jobCases: Cases<JobScene> = {
   }, readJobs),
   'Task.setSchedule': steps(task(topic => [topic, value(), yearly(), options()]), readRun),
   'Task.cancel': steps(putOne, task(() => [{ idempotencyKey: 'id' }])),
-  'Task.delete': steps(putOne, task(() => [{ idempotencyKey: 'id' }]), readJobs),
+  'Task.delete': steps(putOne, task(() => [{ idempotencyKey: 'id' }]), ({ other, topic }) => other.stats(topic)),
   'JobContext.postpone': async ({ call, task, other, topic }) => {
     await other.put(topic, '')
     const { promise: postponed, resolve } = Promise.withResolvers()
@@ -416,7 +416,7 @@ export const storeNothing: Readonly<Record<string, readonly string[]>> = {
     'waitFor',
     'getSchedule'
   ],
-  BrokerClock: ['advance'],
+  BrokerClock: ['advance', 'jump'],
   Task: ['get', 'list', 'waitFor', 'waitUntilReady', 'on', 'off'],
   JobContext: ['results']
 }
