@@ -29,7 +29,7 @@ import { within } from '../stopping.ts'
 
 export type Suspicion = 'stalled' | 'suspect' | 'last'
 
-/** The jobs of one crash return at about the same time, in several tubes. A stalled job waits this long for the rest. */
+/** The jobs of one crash return at about the same time, in any tube. A stalled job waits this long for the rest. */
 const arrivalMs = 50
 /** Each postponed job waits one step longer than the one before, so that they return one at a time. */
 const spacing = { stepMs: 100, msMax: 5000 }

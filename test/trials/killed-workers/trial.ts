@@ -15,7 +15,7 @@ const mailGapMs = 50
 
 const work = (workMs: number): Work => ({ putMs: performance.timeOrigin + performance.now(), workMs })
 
-function startWorker (address: string, crashRetries?: number) {
+function startWorker (address: string, crashRetries?: number, takesLong = true) {
   const file = join(import.meta.dirname, 'worker.ts')
   const child = spawn(process.execPath, ['--no-warnings', file, address, ...[crashRetries ?? []].flat().map(String)], {
     stdio: ['pipe', 'pipe', 'inherit'],
@@ -31,7 +31,9 @@ function startWorker (address: string, crashRetries?: number) {
     child.kill('SIGKILL')
     await ended
   }
-  return { lines, kill, hasEnded: () => child.signalCode !== null || child.exitCode !== null }
+  const takeLong = (): unknown => child.stdin.write('\n')
+  if (takesLong) takeLong()
+  return { lines, kill, takeLong, hasEnded: () => child.signalCode !== null || child.exitCode !== null }
 }
 
 /** Returns the sorted waits of the jobs in one tube, while one of five workers has 20 long jobs of another. */
@@ -39,16 +41,15 @@ export async function waitsOfMails (isKilled: boolean): Promise<number[]> {
   await using broker = await startBroker({ dataDir: 'memory', port: 0, loggingLevel: 'fatal' })
   await using client = new RingMQ({ brokers: broker.address })
   await using stack = new AsyncDisposableStack()
-  const start = () => stack.adopt(startWorker(broker.address), async worker => await worker.kill())
+  const start = () => stack.adopt(startWorker(broker.address, undefined, false), async worker => await worker.kill())
   const queue = client.jobs()
   const [longs, mails] = ['long', 'mail'].map(topic => new Task<Work>(queue, { topic }))
-  // The first worker has the oldest request for jobs, and so gets them all.
-  const first = start()
-  await until(() => first.lines.ready.length > 0)
-  const others = Array.from({ length: 4 }, start)
-  await until(() => others.every(({ lines }) => lines.ready.length > 0))
+  const [first, others] = [start(), Array.from({ length: 4 }, start)]
+  await until(() => [first, ...others].every(({ lines }) => lines.ready.length > 0))
+  first.takeLong()
   await longs!.putBatch(Array.from({ length: concurrency }, () => ({ value: work(long.workMs), ttr: long.ttrMs })))
   await until(() => first.lines.long.length === concurrency)
+  for (const other of others) other.takeLong()
   if (isKilled) await first.kill()
   const count = (long.ttrMs + long.workMs + 1000) / mailGapMs
   for (let sent = 0; sent < count; sent++) await Promise.all([mails!.put(work(0)), sleep(mailGapMs)])

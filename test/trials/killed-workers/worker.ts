@@ -1,4 +1,4 @@
-/** A worker process of the trial. It prints the tube and the wait of each job that it starts. */
+/** A worker process of the trial. It prints the tube and the wait of each job, and takes long jobs after any input. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RingMQ } from '../../../src/client/index.ts'
 import { Task } from '../../../src/jobs/index.ts'
@@ -12,7 +12,7 @@ export interface Work {
 const [brokers, retries] = process.argv.slice(2)
 const queue = new RingMQ({ brokers: brokers! }).jobs()
 const crashRetries = retries === undefined ? undefined : Number(retries)
-const tasks = ['long', 'mail'].map(topic =>
+const [long, mail] = ['long', 'mail'].map(topic =>
   new Task<Work>(queue, {
     topic,
     concurrency: 20,
@@ -25,7 +25,7 @@ const tasks = ['long', 'mail'].map(topic =>
     }
   })
 )
-process.stdin.on('end', () => process.exit()).resume()
-for (const task of tasks) task.start()
-await Promise.all(tasks.map(task => task.waitUntilReady()))
+process.stdin.on('end', () => process.exit()).once('data', () => long!.start())
+mail!.start()
+await mail!.waitUntilReady()
 console.log('ready', 0)
