@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { idleWait } from '../../src/broker/broker-clock.ts'
 import { RingMQ } from '../../src/index.ts'
-import { Task, type TaskOptions } from '../../src/jobs/index.ts'
+import { Task, type TaskJob, type TaskOptions } from '../../src/jobs/index.ts'
 import { override } from '../support/override.ts'
 import { openBroker } from './kit.ts'
 
@@ -50,6 +50,17 @@ t.test('retries and postponements run at their times', async t => {
   await task.put(1)
   await clock.advance('1d')
   t.strictSame([hours, elapsedMs()], [[0, 5, 6, 7, 8], dayMs])
+})
+
+t.test("a job's own retries and backOff outrank the task's, and its events have the broker's times", async t => {
+  const { clock, start } = await open(t)
+  const jobs: TaskJob[] = []
+  const task = start({ topic: 'a', retries: 0, backOff: () => '1s', handler: () => Promise.reject(new Error('down')) })
+  const putMs = clock.now
+  await task.on('failed', ({ job }) => jobs.push(job)).put(1, { retries: 1, backOff: '1h' })
+  await clock.advance('1d')
+  t.match(jobs, [{ state: 'delayed', putMs, startMs: putMs, dueMs: Number }, { state: 'buried', putMs, endMs: Number }])
+  t.ok(jobs[1]!.startMs! >= putMs + hourMs)
 })
 
 t.test('a schedule runs each time, also beside one that waits for a worker', async t => {

@@ -83,6 +83,15 @@ export class Isolation {
     await postponing.finally(() => this.#postponing.delete(postponing))
   }
 
+  get isPostponing (): boolean {
+    return this.#postponing.size > 0
+  }
+
+  /** Resolves when the postponements so far are stored, or the signal is aborted. */
+  async postponed (signal: AbortSignal): Promise<void> {
+    await untilAborted(Promise.allSettled(this.#postponing), signal)
+  }
+
   /** Resolves when workers may reserve again, or the signal is aborted. */
   async opened (signal: AbortSignal): Promise<void> {
     await unlessAborted(signal, async () => await (this.#opening ??= Promise.withResolvers()).promise).catch(() => {})
@@ -114,7 +123,7 @@ export class Isolation {
     try {
       if (suspicion === 'last') return await this.#alone(worker, signal, run)
       await programSleep(arrivalMs, signal)
-      await untilAborted(Promise.allSettled(this.#postponing), signal)
+      await this.postponed(signal)
       await run()
     } finally {
       this.leave(worker)

@@ -94,6 +94,17 @@ t.test('a job on its last chance is not held while a stalled job may crash the p
   t.has(await queue.peek(1), { attempts: 3, crashes: 3 })
 })
 
+t.test('a new job does not start beside a job on its last chance that came in the same response', async t => {
+  const { queue, start } = await open(t, 1, 3)
+  const urgent = await queue.put('a', '1', { priority: 0 })
+  const started: number[] = []
+  await queue.pause('a')
+  await start({ concurrency: 2, handler: (_, { job }) => started.push(job.id) }).waitUntilReady()
+  await queue.resume('a')
+  await until(() => started.length === 2)
+  t.strictSame(started, [1, urgent])
+})
+
 const endings: Record<string, (context: JobContext) => unknown> = {
   failure: () => Promise.reject(new Error('down')),
   postponement: ({ postpone }) => postpone(0)
@@ -109,6 +120,12 @@ for (const [name, end] of Object.entries(endings)) {
     t.strictSame([wasAlone, events], [[true, false], 1])
   })
 }
+
+t.test('a failure ends the isolation for other workers too', async t => {
+  const { queue, start } = await open(t, 1, 3)
+  await queue.release((await queue.reserve('a'))!, { error: 'down' })
+  t.equal(await new Promise(resolve => start({ handler: () => resolve(isolation.closed.aborted) })), false)
+})
 
 t.test('a job is buried only after it has stalled alone, unless crashRetries is 0', async t => {
   for (const [crashRetries, crashes, event] of [[0, 1, 'failed'], [1, 2, 'completed'], [1, 3, 'failed']] as const) {

@@ -134,7 +134,7 @@ t.test('the handler, the events, onError and onGiveUp get the record of the job'
   const running = { state: 'reserved', value: 'bad' }
   const buried = { state: 'buried', value: 'bad', attempts: 2, error: 'Error: attempt 2', stack: String }
   t.match(seen, {
-    handler: [running, running, { value: 'good' }],
+    handler: [running, { ...running, error: 'Error: attempt 1' }, { value: 'good' }],
     onError: [running, running],
     onGiveUp: [buried],
     failed: [{ state: 'ready', error: 'Error: attempt 1' }, buried],

@@ -11,12 +11,12 @@ import { parseArgs } from 'node:util'
 import { runPoison, waitsOfMails } from './trial.ts'
 
 const cases = [
+  { poisonMs: 0, kills: 2, crashRetries: 1 },
   { poisonMs: 0 },
   { poisonMs: 200 },
   { poisonMs: 0, crashRetries: 1 },
   { poisonMs: 0, kills: 2 },
-  { poisonMs: 200, kills: 2 },
-  { poisonMs: 0, kills: 2, crashRetries: 1 }
+  { poisonMs: 200, kills: 2 }
 ]
 /** A single wait below this says more about the machine than about the queue. */
 const noiseMs = 100

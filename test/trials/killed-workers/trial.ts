@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RingMQ, startBroker } from '../../../src/index.ts'
-import { Task } from '../../../src/jobs/index.ts'
+import { Task } from '../../../src/jobs/tasks/task.ts'
 import { until } from '../../support/until.ts'
 import type { Work } from './worker.ts'
 

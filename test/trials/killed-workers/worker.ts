@@ -1,7 +1,7 @@
 /** A worker process of the trial. It prints the tube and the wait of each job, and takes long jobs after any input. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RingMQ } from '../../../src/client/index.ts'
-import { Task } from '../../../src/jobs/index.ts'
+import { Task } from '../../../src/jobs/tasks/task.ts'
 
 export interface Work {
   readonly putMs: number
