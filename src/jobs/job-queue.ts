@@ -298,8 +298,8 @@ export class JobQueue {
 
   /**
    * Completes a reserved job. Given only an id, it completes the job if this queue's `reserve` returned that job, or if
-   * the caller is the job's handler. A job that has ended and is kept is forgotten, which frees its idempotency key. Any
-   * other job is cancelled; prefer {@link cancel} for that purpose.
+   * the caller is the job's handler. A job that has ended and is kept is forgotten, which frees its idempotency key.
+   * Any other job is cancelled; prefer {@link cancel} for that purpose.
    *
    * @throws RingMQError  NOT_RESERVED if the TTR has expired, so that another worker may have the job; NOT_FOUND
    */

@@ -15,8 +15,8 @@ const deleted: Outcome = { to: 'deleted' }
 const unreserved = 'delayed or ready or buried'
 
 /**
- * Returns a job, unless it is not of `topic`. If its delay or reservation has expired, a sweep first brings its state up
- * to date.
+ * Returns a job, unless it is not of `topic`. If its delay or reservation has expired, a sweep first brings its state
+ * up to date.
  */
 export async function findRecord (storage: JobStorage, id: number, topic?: string): Promise<StoredRecord | undefined> {
   const job = await storage.find(checkedId(id), topic)

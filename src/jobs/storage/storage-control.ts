@@ -38,11 +38,11 @@ export interface SearchPage {
 /**
  * Cancelling, pausing and searching jobs. A storage with this feature also supports flows, and follows these rules:
  *
- * - A put with a `debounceId` always stores a new job. In the same atomic change, it cancels the topic's delayed, ready,
- *   blocked or buried job with that id. The new job takes a waiting one's place in the order of ready jobs, so that
- *   further puts cannot starve it. While a job with the id is reserved, the new one is blocked, and its delay counts from
- *   the put. If that reservation is released, buried or expires, its job is cancelled in favour of the blocked one. So
- *   an older revision never runs after a newer one. A job holds its debounce id until it finishes.
+ * - A put with a `debounceId` always stores a new job. In the same atomic change, it cancels the topic's delayed,
+ *   ready, blocked or buried job with that id. The new job takes a waiting one's place in the order of ready jobs, so
+ *   that further puts cannot starve it. While a job with the id is reserved, the new one is blocked, and its delay
+ *   counts from the put. If that reservation is released, buried or expires, its job is cancelled in favour of the
+ *   blocked one. So an older revision never runs after a newer one. A job holds its debounce id until it finishes.
  * - A job with `keepFailedMs` is cancelled, as by `cancel`, once it has been buried for that long. A sweep of its topic
  *   does that at once, and sweeps of other topics do it eventually. A kick ends the period, and the next burial starts
  *   a new one.
@@ -73,9 +73,9 @@ export interface ControlStorage {
   /** Returns whether a topic is paused. */
   isPaused(topic: string): Promise<boolean>
   /**
-   * Returns one page of a search. It examines about 1,000 jobs or 4 MiB, so that it holds up no other call, and its cost
-   * does not grow with the number of stored jobs. A `key` or `state` with few jobs needs few pages. A job that matches
-   * throughout the search is returned on one page, by ascending id if the storage can do that cheaply.
+   * Returns one page of a search. It examines about 1,000 jobs or 4 MiB, so that it holds up no other call, and its
+   * cost does not grow with the number of stored jobs. A `key` or `state` with few jobs needs few pages. A job that
+   * matches throughout the search is returned on one page, by ascending id if the storage can do that cheaply.
    */
   search(topic: string, search: JobSearch): Promise<SearchPage>
 }

@@ -142,7 +142,7 @@ export interface JobStorage
    * The queue calls it once, before `open`. The error is `UNAVAILABLE`, and names the address. @internal
    */
   onConnectionFailed?(listener: (error: RingMQError) => void): void
-  /** Whether the latest request has found its server. A storage whose claims wait cannot show that by them. @internal */
+  /** Whether the latest request has found its server. Claims that wait cannot show that. @internal */
   readonly isConnected?: boolean
   /** The id of the brokers' cluster, or null until one has responded. @internal */
   readonly clusterId?: string | null

@@ -1,4 +1,4 @@
-/** Writes and reads a task's JSON, and refuses what would lose its contents on the way, such as a `Map` or a 64-bit id. */
+/** Writes and reads a task's JSON, and refuses what would lose its contents, such as a `Map` or a 64-bit id. */
 import { types } from 'node:util'
 import { hasMethods } from '../../base/copy-argument.ts'
 import { isDate, isError, isPlainObject } from '../../base/host/realms.ts'

@@ -1,6 +1,7 @@
 /**
  * `Json<T>` is the type of a `T` after `JSON.stringify` and `JSON.parse`. A `Date` becomes a string, a `Map` or `Set`
- * would become an empty object, and methods are lost. In generic code, where `T` is not known yet, it can be used as a `T`.
+ * would become an empty object, and methods are lost. In generic code, where `T` is not known yet, it can be used as a
+ * `T`.
  *
  * @opaque
  */

@@ -126,8 +126,8 @@ export interface TaskOptions<T, Result = unknown, Progress = unknown, Read = Jso
     ((value: Received<T, Value>, context: JobContext<Progress>) => Result | PromiseLike<Result>) |
     undefined
   /**
-   * Converts values to job bodies and back. It does not apply to results. The default is JSON, which turns a `Date` into
-   * a string, and refuses what it would empty, such as a `Map`, `Set` or promise.
+   * Converts values to job bodies and back. It does not apply to results. The default is JSON, which turns a `Date`
+   * into a string, and refuses what it would empty, such as a `Map`, `Set` or promise.
    */
   readonly serializer?: Serializer<T> | undefined
   /** Converts results to bytes and back; JSON by default. Workers and the readers of results need the same one. */
