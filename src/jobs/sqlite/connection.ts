@@ -7,8 +7,11 @@ export type SQLiteDriver = new(path: string) => SQLiteDatabase
 
 /** The part of a driver's connection that `SQLiteStorage` uses. */
 export interface SQLiteDatabase {
+  /** Runs statements that return nothing. */
   exec(sql: string): unknown
+  /** Compiles a statement. */
   prepare(sql: string): unknown
+  /** Closes the connection. */
   close(): unknown
 }
 
