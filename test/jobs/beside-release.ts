@@ -1,5 +1,6 @@
 /** During a deployment, a program of the last release keeps running while new ones upgrade its database. */
 import type { Test } from 'tap'
+import { timingOf } from '../../src/client/schedule-timing.ts'
 import * as current from '../../src/jobs/index.ts'
 import { openRelease, withoutRelease } from '../compat/0.7.0/release.ts'
 import { importPackage } from '../compat/kit/installation.ts'
@@ -34,5 +35,15 @@ export function besideRelease (t: Test, storageOf: (library: typeof current) => 
       await end(storage, (await take(storage, 'root'))[0], resultOf('whole'))
       t.same(await old.status(root), { state: 'done', result: Buffer.from('whole') }, name)
     }
+
+    for (const body of ['replaced', 'heir']) await storage.put([newJob('a', { ...bodyOf(body), debounceId: 'd' })])
+    t.same(bodiesOf(await take(running, 'a', 9)), ['heir'], 'the release runs a job that has inherited a place')
+
+    // The release ran such a schedule daily, and so stores a due time before this weekday.
+    const weekday = (new Date().getUTCDay() + 3) % 7
+    const timing = timingOf({ cron: `0 9 */1 * ${weekday}`, timeZone: 'UTC', overlap: 'skip' }, 'jobs')
+    await running.setSchedule({ name: 'weekly', timing, job: newJob('reports') })
+    const { nextTickMs, timing: { overlap } } = (await storage.findSchedule('weekly'))!
+    t.same([new Date(nextTickMs).getUTCDay(), overlap], [weekday, 'skip'])
   })
 }

@@ -2,6 +2,7 @@ import t from 'tap'
 import { RedisStorage, type RedisStorageOptions } from '../../src/jobs/redis/storage.ts'
 import { until } from '../support/until.ts'
 import { OutageProxy } from '../support/outage-proxy.ts'
+import { besideRelease } from './beside-release.ts'
 import { conformance } from './conformance.ts'
 import { newJob } from './kit.ts'
 import { RedisCluster } from './redis-cluster.ts'
@@ -31,6 +32,7 @@ for (const isCluster of [false, true]) {
       }
     }, 8)
     releasedSchedules(t, library => new library.RedisStorage({ url: server.url, prefix: 'schedules', isCluster }))
+    if (!isCluster) besideRelease(t, library => new library.RedisStorage({ url: server.url, prefix: 'beside' }))
     redisFeatures(t, server, isCluster)
   })
 }

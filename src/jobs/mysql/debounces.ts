@@ -1,5 +1,5 @@
 /**
- * Debounces jobs in MySQL: a new job replaces the waiting or buried one with the same debounce id, and inherits the place
+ * Debounces jobs in MySQL: a new job replaces the waiting or buried one with its debounce id, and inherits the place
  * of a waiting one (places.ts). Each id has a row that names its job and, if that job is reserved, the blocked job that
  * runs next. Every change locks these rows first, in key order, then jobs, and then results.
  *

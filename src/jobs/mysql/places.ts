@@ -23,7 +23,7 @@ export const placeStatement = (
 ]
 
 /**
- * Builds a query for the `topic`, `id`, `priority` and `place` of the next ready jobs, in the order in which claims take them.
+ * Builds a query for the `topic`, `id`, `priority` and `place` of the next ready jobs, in claim order.
  * @param conditionOf  returns a further condition on a topic's jobs
  */
 export function nextReady (

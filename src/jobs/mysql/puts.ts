@@ -107,7 +107,7 @@ export class MySQLPuts {
     return added
   }
 
-  /** Returns the id of the job or result that has this job's idempotency key. @throws RingMQError  IDEMPOTENCY_KEY_USED */
+  /** Returns the id of the job or result that has this job's key. @throws RingMQError  IDEMPOTENCY_KEY_USED */
   async findUnique (session: Session, job: NewJob): Promise<number | undefined> {
     if (job.uniqueId === undefined) return undefined
     const [{ jobs }, key] = [this.#tables, [Buffer.from(job.topic), Buffer.from(job.uniqueId)]]

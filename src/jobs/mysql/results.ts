@@ -121,8 +121,8 @@ export class MySQLResults {
   }
 
   /**
-   * Removes the jobs that have expired, and then frees `excess` from the oldest. A job takes its idempotency key with it,
-   * so an excess of bytes removes only results.
+   * Removes the jobs that have expired, and then frees `excess` from the oldest. A job takes its idempotency key with
+   * it, so an excess of bytes removes only results.
    */
   async #free (session: Session, excess: Amount): Promise<Amount> {
     const { results } = this.#tables

@@ -20,7 +20,7 @@ import {
 
 /** How many job bodies a search measures per query. Kept small, because LENGTH makes MySQL read each body. */
 const measuredJobsMax = 50
-/** A search sorts up to this many jobs by id. Among more, it reads the table in that order, and passes over the rest. */
+/** A search sorts up to this many jobs by id. Among more, it reads the table in that order, and skips the others. */
 const sortedJobsMax = 5000
 
 export class MySQLViews {

@@ -119,7 +119,7 @@ return 1
   ),
 
   /**
-   * Takes byte limits for a topic's results and stack traces, and a limit for its finished jobs. Trims them, and repairs
+   * Takes byte limits for a topic's results and stack traces, and a limit for its kept jobs. Trims them, and repairs
    * the leftovers. Returns the count and the bytes of the finished jobs, the bytes of the stack traces, 1 if the topic
    * has jobs or results, and 1 if there may be more to do.
    */

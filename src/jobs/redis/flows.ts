@@ -86,7 +86,8 @@ local function trim (countMax, bytesMax)
     local count, bytes = totals(own)
     local first = redis.call('ZRANGE', own.finished, 0, 0, 'WITHSCORES')
     local expired = first[1] and tonumber(first[2]) <= now and first[1]
-    local whole = not expired and bytes > bytesMax and redis.call('ZRANGEBYSCORE', own.aged, 0, '+inf', 'LIMIT', 0, 1)[1]
+    local whole = not expired and bytes > bytesMax and
+      redis.call('ZRANGEBYSCORE', own.aged, 0, '+inf', 'LIMIT', 0, 1)[1]
     local id = expired or whole or count > countMax and redis.call('ZRANGE', own.aged, 0, 0)[1]
     if not id then return count <= countMax and bytes <= bytesMax, false end
     if left == 0 then return true, true end

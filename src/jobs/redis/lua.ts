@@ -16,8 +16,8 @@
  * sorted sets, which is its state. Other features add states and keys (flows.ts, control.ts, schedule-scripts.ts).
  * Scripts derive those keys from the topic's key prefix (`base`), so that calls need not send them.
  *
- * A debounced job may have a `place`: the id of the job whose turn it has inherited. No score can put it between two ids
- * of one priority, so it is stored just below its priority, in the order of places, and `firstReady` merges the two.
+ * A debounced job may have a `place`: the id of the job whose turn it has inherited. No score can put it between two
+ * ids, so it is stored just below its priority, in the order of places, and `firstReady` merges the two.
  */
 const keyNames = ['ready', 'delayed', 'reserved', 'buried', 'jobs', 'bodies', 'clock', 'unique']
 

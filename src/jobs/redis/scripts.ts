@@ -303,8 +303,8 @@ return (see(ids, math.huge, ''))
   ),
 
   /**
-   * Reads the next page of the jobs in one of a topic's keys. Takes the key's name, the outcomes of the finished jobs to
-   * include, a cursor and ids. Returns the next cursor, the ids of the jobs that did not fit, and the page.
+   * Reads the next page of the jobs in one of a topic's keys. Takes the key's name, the outcomes of the finished jobs
+   * to include, a cursor and ids. Returns the next cursor, the ids of the jobs that did not fit, and the page.
    */
   seeNext: script(
     'no-writes',
