@@ -1,9 +1,11 @@
 /**
  * Finds the delayed messages, half messages, jobs and schedules whose end may lie in lost offsets.
  *
- * If a later slot takes the idempotency key or name of a waiting one, the earlier one has ended, and the restore
- * appends its `end`. It also ends a condition whose key is used again, or that would cancel the new message.
+ * If a later slot takes the idempotency key or name of an earlier one, that one has ended, and the restore appends its
+ * `end`. It also ends a condition whose key is used again, or that would cancel the new message, and a result whose job
+ * is gone, which would never expire.
  */
+import { resultIdOf } from '../../actors/partition/jobs/job-slots.ts'
 import { asRanges, type Loss } from '../../backup/losses.ts'
 import type { Outcomes } from '../../backup/manifest.ts'
 import { amender } from '../apply-outcomes.ts'
@@ -18,7 +20,7 @@ const listedMax = 100
 const delayed = 'any delivery, release or cancellation of the delayed messages at these offsets, which wait again'
 const half = 'any commit or rollback of the half messages at these offsets, which are undecided again'
 const job = 'any completion, deletion or change of these jobs, which may run again'
-/** What a hole may have taken from a slot, by its state. */
+/** What a hole may have taken from a slot, by its state. The other slots only wait for their expiry. */
 const lossTexts: Partial<Record<number, string>> = {
   [SlotState.waiting]: delayed,
   [SlotState.held]: delayed,
@@ -62,12 +64,18 @@ export async function checkWaitingSlots (
     for (const part of amend([batch].values())) store.apply(part, 0, 0)
     if (!log.isHole(batch)) return
     holeCount++
-    const named = liveSlots(slots).filter(slot => uniqueNameOf(slots, slot) !== undefined).map(slot => slots.id(slot))
+    const named = usedSlots(slots).filter(slot => uniqueNameOf(slots, slot) !== undefined).map(slot => slots.id(slot))
     holders = Map.groupBy(named, id => uniqueNameOf(slots, slots.find(id)))
   })
   const isUnseen = (slot: number): boolean => slot !== -1 && seenAfter.get(slot) < holeCount
   const ended = new Set(superseded.values().filter(id => isUnseen(slots.find(id))))
-  const mayHaveEnded = liveSlots(slots).filter(slot => (log.lacksEnd || isUnseen(slot)) && !ended.has(slots.id(slot)))
+  for (const slot of usedSlots(slots).filter(slot => slots.state(slot) === SlotState.result)) {
+    const jobId = slots.id(slot) - resultIdOf(0)
+    if (slots.find(jobId) === -1 || ended.has(jobId)) ended.add(slots.id(slot))
+  }
+  const mayHaveEnded = usedSlots(slots).filter(slot =>
+    slots.state(slot) in lossTexts && (log.lacksEnd || isUnseen(slot)) && !ended.has(slots.id(slot))
+  )
   const losses = Array.from(
     Map.groupBy(mayHaveEnded, slot => lossTexts[slots.state(slot)]!),
     ([lossText, alike]) => log.loss({ kind: 'pending', text: `${lossText}: ${listOf(slots, alike)}` })
@@ -75,11 +83,10 @@ export async function checkWaitingSlots (
   return { ended: [...ended], losses }
 }
 
-/** Omits results, receipts and the usage of keys, which only wait for their expiry. */
-function* liveSlots (slots: PendingSlots): Generator<number> {
+function* usedSlots (slots: PendingSlots): Generator<number> {
   for (let slot = 0; slot < slots.end; slot++) {
     const state = slots.state(slot)
-    if (state in lossTexts && (state !== SlotState.schedule || slots.optional.text(slot, 'rule') !== '')) yield slot
+    if (state !== 0 && (state !== SlotState.schedule || slots.optional.text(slot, 'rule') !== '')) yield slot
   }
 }
 
@@ -91,7 +98,8 @@ function uniqueNameOf (slots: PendingSlots, slot: number): string | undefined {
   if (label !== undefined) return JSON.stringify([state, tube, label])
   const key = (state === SlotState.condition && slots.optional.text(slot, 'target')) ||
     slots.columns(slot).idempotencyKey
-  return key === '' || !(state in lossTexts) ? undefined : JSON.stringify([lossTexts[state] === half, tube, key])
+  const holdsKey = key !== '' && (state in lossTexts || state === SlotState.done)
+  return holdsKey ? JSON.stringify([lossTexts[state] === half, tube, key]) : undefined
 }
 
 /** Returns the name by which users know a schedule, a pause or limits. They know other slots by their ids. */

@@ -2,6 +2,7 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
+import { resultIdOf } from '../../../src/actors/partition/jobs/job-slots.ts'
 import { ObjectArchived } from '../../../src/storage/objects/backup-error.ts'
 import { listBackups, readManifest } from '../../../src/backup/catalog.ts'
 import type { Manifest } from '../../../src/backup/manifest.ts'
@@ -117,6 +118,34 @@ t.test('a hole swallows the ends of transactions, messages and jobs, of which la
   t.same(states.map(state => state === 'waiting'), [false, false, true, true, true])
   const queue = restored.sdk.jobs()
   t.same((await queue.peekBatch('mail', 'ready', 9)).map(({ body }) => String(body)), ['deleted', 'new'])
+})
+
+t.test('a hole swallows the put of one kept job and the deletion of another, whose key is used again', async t => {
+  const site = await Site.open(t)
+  await using original = await site.start('original')
+  const jobs = original.sdk.jobs()
+  const keyed = { idempotencyKey: 'key', keep: '1h' } as const
+  const complete = async () => await jobs.complete((await jobs.reserve('mail'))!, 'result')
+  const deleted = await jobs.put('mail', 'old', keyed)
+  await complete()
+  const before = await backUp(site, original)
+  await jobs.delete(deleted)
+  const lost = await jobs.put('mail', 'lost', { keep: '1h' })
+  const middle = await backUp(site, original)
+  await complete()
+  const renewed = await jobs.put('mail', 'new', keyed)
+  const { id } = await repairWithout(
+    site,
+    chunksOf(middle).difference(chunksOf(before)),
+    (await backUp(site, original)).id
+  )
+
+  const { outcomes } = await readManifest(await openStore(site.store), id)
+  const ended = Object.values(outcomes!).flatMap(({ ended = [] }) => ended)
+  t.same(new Set(ended), new Set([deleted, resultIdOf(deleted), resultIdOf(lost)]), 'no result outlasts its job')
+  await using restored = await site.restore(id)
+  t.equal(await restored.sdk.jobs().put('mail', 'new', keyed), renewed)
+  t.equal(await restored.sdk.jobs().get(deleted), undefined)
 })
 
 t.test('job ids do not repeat if the backup predates the first job, is restored twice, or has lost the queue', async t => {
