@@ -57,6 +57,9 @@ export class CliCommand extends Command {
   #rejectRemoved (flag: string): void {
     const replacement = replacementOf(flag, this.options.map(option => option.long!))
     if (replacement !== undefined) this.error(`unknown option '${flag}' (Did you mean ${replacement}?)`)
+    if (flag === '--require-result' && this.name() === 'wait') {
+      this.error(`${flag} was removed, because a missing result now always fails the command; leave it out`)
+    }
   }
 
   /** Sets a flag as if it had been typed. The cast is needed because Commander's types omit its event emitter. */

@@ -223,6 +223,7 @@ t.test('wrong words are explained', async t => {
       ['peek', 'x', '--state', 'lost'],
       /--state: "lost" is not allowed; allowed: delayed, blocked, ready, reserved, buried/
     ],
+    [['wait', '17', '--require-result'], /--require-result was removed, .* leave it out/],
     [['delete', 'x'], /"x" is not a job id like 17/],
     [['release', '17'], /this needs the token of the reservation; use --token TOKEN/],
     [['touch', '17', '--token', 'x'], /--token: "x" is not allowed/],
