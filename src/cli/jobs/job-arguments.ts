@@ -1,7 +1,7 @@
 /** Parses and validates the arguments of the `jobs` commands before any request is sent. */
 import { isTubeName, jobBounds, jobDefaults } from '../../protocol/domain/job-bounds.ts'
 import {
-  fieldsFrom,
+  givenFields,
   type JobField,
   keyBytesMax,
   longestOf,
@@ -87,7 +87,7 @@ export function parseJobShape (
     backOffMs: backOff === undefined ? undefined : parseJobSpan(nameOf('backOff'), backOff),
     mustMatch: idempotencyKey !== undefined,
     uniqueId: idempotencyKey === undefined ? undefined : checkIdempotencyKey(nameOf('idempotencyKey'), idempotencyKey),
-    ...fieldsFrom(option => parseOption(option, nameOf(option.name), flags[option.name])),
+    ...givenFields(option => parseOption(option, nameOf(option.name), flags[option.name])),
     debounceId: debounceId === undefined
       ? undefined
       : checkText(nameOf('debounceId'), debounceId, jobBounds.debounceIdBytesMax)
@@ -101,10 +101,7 @@ export const checkIdempotencyKey = (flag: string, text: string): string => check
 
 function parseOption (option: JobField, flag: string, text: string | undefined): string | number | undefined {
   if (text === undefined) return undefined
-  if (option.kind === 'text') return checkText(flag, text, option.max)
-  const ms = parseJobSpan(flag, text, 0, option.max)
-  // A stored 0 means that a buried job stays for ever.
-  return option.name === 'keepFailed' ? Math.max(1, ms) : ms
+  return option.kind === 'text' ? checkText(flag, text, option.max) : parseJobSpan(flag, text, option.min, option.max)
 }
 
 /** Parses what a worker reports when it finishes or touches a job. */

@@ -34,11 +34,8 @@ export const shownCounts = (counts: RecordCounts): RecordCounts => ({
 })
 
 /** Counts the jobs of a tube, or of one of its fairness keys, by their exact states. */
-export async function countsIn (client: JobClient, name: string, key?: string): Promise<RecordCounts> {
-  if (key === undefined) return recordCounts((await client.tubes(name))[0] ?? {})
-  const { givenUp, ...counts } = await client.keyCounts(name, key)
-  return counts
-}
+export const countsIn = async (client: JobClient, name: string, key?: string): Promise<RecordCounts> =>
+  recordCounts((await client.counts(name, key))[0] ?? {})
 
 /** Whether a tube's name is in use, as `queue.pause` demands. A user who may pause it need not see its schedules. */
 export const isKnownTube = async (client: JobClient, name: string): Promise<boolean> =>

@@ -347,7 +347,7 @@ export const jobTubes = defineApi({
       /** The attempts that have ended since the election of the current leader, by outcome. */
       attempts: struct(countsBy(['completed', 'retried', 'failed', 'stalled', 'postponed', 'cancelled'])).nullable()
         .tagged(12),
-      /** The jobs of the request's `key`, by their exact state. `givenUp` is the part of `failed` that has ended. */
+      /** The jobs of the request's `key`, counted as those of the tube are. */
       ofKey: struct(countsBy([...exactStates, 'givenUp'])).nullable().tagged(13)
     }).or([]),
     /** The number of tubes that `limit` left out. */

@@ -67,7 +67,6 @@ export const jobFields = [
     name: 'keepFailed',
     field: 'keepFailedMs',
     kind: 'duration',
-    // Stored formats take 0 for none, so a user's 0 is stored as 1.
     min: 0,
     max: 365 * dayMs,
     isInherited: true,
@@ -105,6 +104,13 @@ export function fieldsFrom<Unset = undefined> (
   for (const one of jobFields) values[one.field] = valueOf(one) || unset
   return values as FieldValues<Unset>
 }
+
+/** Like {@link fieldsFrom}, for a user's options. A `keepFailed` of 0 becomes 1 ms, because none means for ever. */
+export const givenFields = (valueOf: (field: JobField) => string | number | undefined): FieldValues<undefined> =>
+  fieldsFrom(one => {
+    const value = valueOf(one)
+    return value === 0 && one.name === 'keepFailed' ? 1 : value
+  })
 
 /** Leaves out the fields that a job does not have. */
 export const presentFields = (fields: JobFields): JobFields =>

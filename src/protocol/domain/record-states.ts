@@ -21,7 +21,7 @@ export type RecordState = typeof recordStates[number]
 /** The number of jobs in each exact state. */
 export type RecordCounts = Record<RecordState, number>
 
-/** A fairness key's counts also have `givenUp`, the part of `failed` that has ended. */
+/** A fairness key's jobs are counted as a tube's are; see {@link recordCounts}. */
 export const keyCountNames = [...recordStates, 'givenUp'] as const
 export type CountsOfKey = Record<typeof keyCountNames[number], number>
 

@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import { flattenFlow, type FlowNode } from '../../../client/jobs/flow-tree.ts'
 import { timeoutSignal } from '../../../base/host/real-timers.ts'
-import { fieldsFrom } from '../../../protocol/domain/job-fields.ts'
+import { givenFields } from '../../../protocol/domain/job-fields.ts'
 import type { NewJob } from '../../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../../client/jobs/job-status.ts'
 import { keyNeedsKeepText, stateOfStatus } from '../../../jobs/broker/shown-jobs.ts'
@@ -89,18 +89,8 @@ const flowNode = (job: FlowJob): FlowNode<Omit<NewJob, 'priority'>> => ({
 
 /** Converts the options of a put from the HTTP API's names to those of the client. */
 export function putOptionsOf (options: Omit<FlowJob, 'tube' | 'body' | 'children'>) {
-  const { priority, delay, ttr, retries, backOff, keepFailed } = options
-  const fields = fieldsFrom(({ name }) => options[name])
-  // A stored 0 means that a buried job stays for ever.
-  return {
-    priority,
-    delayMs: delay,
-    ttrMs: ttr,
-    retries,
-    backOffMs: backOff,
-    ...fields,
-    ...keepFailed === 0 && { keepFailedMs: 1 }
-  }
+  const { priority, delay: delayMs, ttr: ttrMs, retries, backOff: backOffMs } = options
+  return { priority, delayMs, ttrMs, retries, backOffMs, ...givenFields(({ name }) => options[name]) }
 }
 
 /** Returns what the idempotency key of a put adds to its job. The key comes from the options, or from a header. */

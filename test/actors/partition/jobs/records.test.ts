@@ -3,7 +3,7 @@ import t from 'tap'
 import { selectionLimits } from '../../../../src/actors/partition/jobs/queue/job-selection.ts'
 import { attemptsIn, durationsIn } from '../../../../src/protocol/domain/attempt-figures.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
-import { exactState, recordStates } from '../../../../src/protocol/domain/record-states.ts'
+import { exactState, recordCounts, recordStates } from '../../../../src/protocol/domain/record-states.ts'
 import { override } from '../../../support/override.ts'
 import { finishRequest, jobOf, type Jobs, open, searchRequest } from './kit.ts'
 import { bury, complete, countsOf, hourMs, leaves, putTree, statuses, take } from './results-kit.ts'
@@ -196,7 +196,7 @@ for (const [way, limits] of Object.entries({
         const expected = own.filter(job => exactState(job) === state).map(job => job.id)
         t.equal(expected.length > 0, key !== 'nobody')
         t.same(await list(jobs, { states: [state], key, limit: 2 }), expected, `${state} of "${key}"`)
-        if (key !== '') t.equal(ofKey[state], expected.length)
+        if (key !== '') t.equal(recordCounts(ofKey)[state], expected.length)
       }
       const unfinished = own.filter(job => job.state !== 'done').map(job => job.id)
       t.same(await list(jobs, { key, withFinished: false }), unfinished)

@@ -69,8 +69,9 @@ export class JobSelection {
     const counts = { ...recordCounts({}), givenUp: 0 }
     this.#forEach(this.#few(), (slot, state) => {
       if (!this.#isShown(slot)) return
-      counts[state]++
-      if (state === 'failed' && slots.state(slot) === SlotState.done) counts.givenUp++
+      const hasEnded = state === 'cancelled' || slots.state(slot) === SlotState.done
+      if (hasEnded) counts.done++
+      if (state !== 'done') counts[hasEnded && state === 'failed' ? 'givenUp' : state]++
     })
     return counts
   }
