@@ -1,6 +1,6 @@
 /** The lines of the job queue's tubes on the metrics page. */
 import type { TubeCounts } from '../../actors/partition/jobs/messages.ts'
-import { attemptsIn, durationBounds, durationsIn } from '../../protocol/domain/attempt-figures.ts'
+import { attemptsIn, durationBounds, durationsIn, noFigures } from '../../protocol/domain/attempt-figures.ts'
 import { recordCounts } from '../../protocol/domain/record-states.ts'
 import { escapedLabel, metricHead } from './metric-text.ts'
 
@@ -86,11 +86,9 @@ const durationHelps = [
   ['run', 'How long attempts took']
 ] as const
 
-/** The lines about attempts, which a tube has from its first one under this leader. */
+/** A tube has these lines before its first attempt too, because Prometheus counts no increase up to a first sample. */
 function attemptLines (tubes: readonly TubeCounts[]): string {
-  const measured = tubes.flatMap(({ name, figures }) =>
-    figures ? [{ label: `tube="${escapedLabel(name)}"`, figures }] : []
-  )
+  const measured = tubes.map(({ name, figures = noFigures() }) => ({ label: `tube="${escapedLabel(name)}"`, figures }))
   let text = metricHead('ringmq_tube_attempts_total', 'Attempts that have ended, by tube and outcome', 'counter')
   for (const { label, figures } of measured) {
     for (const [outcome, count] of Object.entries(attemptsIn(figures))) {

@@ -130,7 +130,7 @@ t.test('tubes of the job queue', async t => {
   const tubes = { tubes: [{ name: 'a"b', ...counts }, { name: 'c', ...counts, pauseLeftMs: 0 }], omitted: 2 }
   const { text } = await metricsPage(createMetrics(1), {}, { ...facts, tubes })
   const lines = text.split('\n').filter(line => line.startsWith('ringmq_tube'))
-  t.same(lines.filter(line => !line.includes('"c"')), [
+  t.same(lines.filter(line => !/"c"|_attempts_|_(wait|run)_seconds/.test(line)), [
     'ringmq_tube_ready{tube="a\\"b"} 2',
     'ringmq_tube_delayed{tube="a\\"b"} 3',
     'ringmq_tube_reserved{tube="a\\"b"} 4',
@@ -150,6 +150,7 @@ t.test('tubes of the job queue', async t => {
     'ringmq_tubes_omitted 2'
   ])
   t.ok(lines.includes('ringmq_tube_paused{tube="c"} 0'))
+  t.ok(lines.includes('ringmq_tube_attempts_total{tube="c",outcome="failed"} 0'), 'counters begin at 0')
 
   const limits = { concurrency: 0, keyConcurrency: 2, rate: 5, perMs: 1000, burst: 0, attemptsMax: 3 }
   const limited = { name: 'd', ...counts, limits, heldBy: 'rate' as const, keys: 12, keysAtLimit: 13, exhausted: 14 }
