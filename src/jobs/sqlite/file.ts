@@ -69,6 +69,7 @@ export class SQLiteFile {
   #tables: Tables | undefined
   /** The newest row of `sqlite_schema` at the last search for the application's tables. */
   #schemaRow = 0
+  #pageBytes: number | undefined
   #afterCommit: (() => void) | undefined
   #calls: Call[] = []
   #isPlanned = false
@@ -112,15 +113,15 @@ export class SQLiteFile {
 
   close (): void {
     this.#connection?.database.close()
-    this.#connection = this.#tables = this.#afterCommit = undefined
+    this.#connection = this.#tables = this.#afterCommit = this.#pageBytes = undefined
     this.latestMs = Infinity
   }
 
-  get usedBytes (): number {
-    return this.get<{ bytes: number }>(
-      'SELECT (page_count - freelist_count) * page_size AS bytes ' +
-        'FROM pragma_page_count, pragma_freelist_count, pragma_page_size'
-    )!.bytes
+  /** Whether the pages in use take at most this much. Each put asks, so it reads as little as it can. */
+  fitsIn (bytesMax: number): boolean {
+    const pragma = (name: string): number => this.get<Record<string, number>>(`PRAGMA ${name}`)![name]!
+    const surplus = pragma('page_count') - bytesMax / (this.#pageBytes ??= pragma('page_size'))
+    return surplus <= 0 || surplus <= pragma('freelist_count')
   }
 
   /**

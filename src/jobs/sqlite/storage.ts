@@ -304,9 +304,9 @@ export class SQLiteStorage implements JobStorage {
   }
 
   #hasCapacity (): boolean {
-    if (this.#file.usedBytes <= this.#bytesMax) return true
+    if (this.#file.fitsIn(this.#bytesMax)) return true
     this.#nodes.removeExpired()
-    return this.#file.usedBytes <= this.#bytesMax
+    return this.#file.fitsIn(this.#bytesMax)
   }
 
   #checkCapacity (): void {
