@@ -113,7 +113,11 @@ export class SQLiteFile {
 
   close (): void {
     this.#connection?.database.close()
-    this.#connection = this.#tables = this.#afterCommit = this.#pageBytes = undefined
+    this.#connection =
+      this.#tables =
+      this.#afterCommit =
+      this.#pageBytes =
+        undefined
     this.latestMs = Infinity
   }
 
