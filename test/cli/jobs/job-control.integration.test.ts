@@ -205,7 +205,7 @@ t.test('the commands show the record of the library, and select jobs by state an
 
 t.test('a put that fails halfway names the lines that are stored', async t => {
   // The last line spans several reads of the file.
-  override<{ bodyBytesMax: number }>(t, jobBounds, { bodyBytesMax: 100_000 })
+  override<{ bodyBytesMax: number }>(t, jobBounds, { bodyBytesMax: 2 ** 20 })
   const lines = `a\nb\n${'x'.repeat(2 * jobBounds.bodyBytesMax)}`
   const { stdout, stderr } = await run('put half --file', `${t.testdir({ lines })}/lines`)
   t.match(stderr, /; 2 jobs are stored \(lines 1 to 2\)\n$/)

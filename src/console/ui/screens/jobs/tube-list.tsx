@@ -70,7 +70,7 @@ export function JobCounts ({ countOf, children }: Parent & { countOf: (state: Jo
     <Stat label='Ready' note='waiting for a worker'>{count(countOf('ready'))}</Stat>
     <Stat label='Reserved' note='running in a worker'>{count(countOf('reserved'))}</Stat>
     <Stat label='Delayed' note='due later'>{count(countOf('delayed'))}</Stat>
-    <Stat label='Failed' note='buried, or with a buried child' tone={Boolean(countOf('failed')) && 'bad'}>
+    <Stat label='Failed' note='buried or held up' tone={Boolean(countOf('failed')) && 'bad'}>
       {count(countOf('failed'))}
     </Stat>
     {Boolean(countOf('blocked')) &&
