@@ -395,7 +395,16 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>, 
   }
 
   async *#decodedAll (records: AsyncIterable<RawJobRecord>): AsyncGenerator<JobRecord<Value, Read, Json<Progress>>> {
-    for await (const record of records) yield this.#decoded(record)
+    for await (const raw of records) {
+      let record
+      try {
+        record = this.#decoded(raw)
+      } catch {
+        // One unreadable result must not hide all later jobs. `get` gives the reason.
+        record = this.#decoded({ ...raw, result: undefined, isResultDropped: true })
+      }
+      yield record
+    }
   }
 }
 recogniseCopies(Task, 'Task')

@@ -245,6 +245,26 @@ t.test('an integer that a number would round fails its job or the reading of its
   t.strictSame((await task.waitFor(await task.put(exact, { keep }))).result, exact)
 })
 
+t.test('a list goes on behind a result that cannot be read', async t => {
+  const { queue, task } = await open(t, {})
+  for (const result of ['[0.1234567890123456789,-1712238412889623551]', '1']) {
+    await queue.put('a', '', { keep })
+    await queue.complete((await queue.reserve('a'))!, result)
+  }
+  const results = await Array.fromAsync(task.list(), ({ result, isResultDropped }) => [result, isResultDropped])
+  t.strictSame(results, [[undefined, true], [1, undefined]])
+})
+
+t.test("a task refuses a storage whose status would show it another topic's jobs", async t => {
+  const { storage, queue, task } = await open(t, {})
+  storage.status = id => MemoryStorage.prototype.status.call(storage, id)
+  const id = await queue.put('b', '', { keep })
+  await queue.complete((await queue.reserve('b'))!, '"secret"')
+  await t.rejects(task.status(id), { code: 'NOT_SUPPORTED', message: /topic/ })
+  await t.rejects(task.waitFor(id), { code: 'NOT_SUPPORTED' })
+  t.equal((await queue.waitFor(id)).state, 'done')
+})
+
 t.test('a value has the type that JSON gives it, unless the task has a serializer', async t => {
   const { queue } = await open(t, {})
   interface Order {
