@@ -88,16 +88,27 @@ export async function deleteById (core: QueueCore, id: number): Promise<void> {
     return hold.onCancelled?.()
   }
   const job = await findRecord(core.storage, id)
-  if (job !== undefined && !isUnfinished(job)) {
-    if (await core.storage.forget?.(job) === true) return
-    throw new RingMQError('NOT_FOUND', `job ${id} has ended, and is gone already or stays until its flow has ended`)
-  }
+  if (job !== undefined && !isUnfinished(job)) return await forget(core, job)
   if (await move(core, job, deleted)) return
   const cancellation = job && await core.storage.cancel?.(id).catch((error: RingMQError) => {
     if (error.code !== 'NOT_SUPPORTED') throw error
   })
   if (cancellation !== 'cancelled') throw wrongState(id, cancellation === undefined ? job : undefined, unreserved)
   core.cancelled(id)
+}
+
+/** Removes a job unless it is running. The storage decides that, because it moves no reserved job without its token. */
+export async function deleteUnlessRunning (core: QueueCore, id: number, name: string): Promise<void> {
+  const job = await findRecord(core.storage, id)
+  if (job === undefined) throw noJob(name)
+  if (!isUnfinished(job)) return await forget(core, job)
+  if (await move(core, job, deleted)) return
+  throw new RingMQError('NOT_FOUND', `job ${id} is running or has just ended; to abort a running job, call task.cancel`)
+}
+
+async function forget (core: QueueCore, job: StoredRecord): Promise<void> {
+  if (await core.storage.forget?.(job) === true) return
+  throw new RingMQError('NOT_FOUND', `job ${job.id} has ended, and is gone already or stays until its flow has ended`)
 }
 
 async function complete (core: QueueCore, id: number, held: Job | undefined): Promise<void> {

@@ -20,7 +20,15 @@ import {
 import { resultFormats } from './child-results.ts'
 import type { EmptyOptions } from '../queue/emptying.ts'
 import type { Flow, FlowChild, ScheduledJob } from '../queue/feature-arguments.ts'
-import { cancelById, deleteById, findRecord, getRecord, type JobChoice, noJob, withChosen } from '../queue/by-id.ts'
+import {
+  cancelById,
+  deleteUnlessRunning,
+  findRecord,
+  getRecord,
+  type JobChoice,
+  noJob,
+  withChosen
+} from '../queue/by-id.ts'
 import { changes } from '../queue/relations.ts'
 import { coreOf, type JobQueue } from '../job-queue.ts'
 import type { JobRecord, RawJobRecord } from '../job-record.ts'
@@ -187,12 +195,12 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>, 
 
   /**
    * Removes a job of this task by its id or idempotency key, and frees that key. A kept job is forgotten with its
-   * result, and one that has not ended is cancelled.
+   * result, and one that waits is cancelled. A running job is refused: {@link cancel} aborts it.
    *
    * @throws RingMQError  NOT_FOUND, also for a job of another topic
    */
   async delete (job: number | { readonly idempotencyKey: string }): Promise<void> {
-    await this.#change(job, deleteById)
+    await this.#change(job, deleteUnlessRunning)
   }
 
   /**

@@ -32,6 +32,16 @@ export const recordChecks: Record<string, (t: Test, queue: JobQueue) => Promise<
     t.equal((await task.waitFor(await task.put(50, options))).result, 50)
   },
 
+  async 'a task does not delete a running job' (t, queue) {
+    const task = new Task<number>(queue, { topic: 'running' })
+    const id = await task.put(1)
+    const job = (await queue.reserve('running'))!
+    await t.rejects(task.delete(id), { code: 'NOT_FOUND', message: /task\.cancel/ })
+    await queue.release(job)
+    await task.delete(id)
+    t.equal(await task.get(id), undefined)
+  },
+
   async 'a handler cannot put its successor with its own key' (t, queue) {
     const options = { idempotencyKey: 'sync', keep: 0 }
     const task: Task<number> = new Task(queue, {
