@@ -206,10 +206,17 @@ class WriterSource extends Source {
         : `(m.${name} !== undefined && m.${name} !== ${literal(field.fallback)})`
     return [
       `w.uvarint(${tagged.map(([name, field]) => `(${isSet(name, field)} ? 1 : 0)`).join(' + ')})`,
-      ...tagged.map(([name, field, tag]) =>
-        `if (${isSet(name, field)}) w.tagged(${tag}, m.${name}, ${this.define('w, v', this.value('v', field))})`
-      )
+      ...tagged.map(([name, field, tag]) => `if (${isSet(name, field)}) { ${this.#tag(name, field, tag)} }`)
     ]
+  }
+
+  /** A value of a fixed size needs no temporary writer to find its length. Every claimed job has two. */
+  #tag (name: string, field: AnyField, tag: number): string {
+    const write = this.define('w, v', this.value('v', field))
+    const bytes = (bytesMin as Partial<Record<string, number>>)[field.type.kind]
+    return bytes === undefined
+      ? `w.tagged(${tag}, m.${name}, ${write})`
+      : `w.uvarint(${tag}); w.uvarint(${bytes}); ${write}(w, m.${name})`
   }
 
   value (name: string, field: AnyField): string[] {
