@@ -114,9 +114,9 @@ export class TaskListeners {
     const nowMs = job.startMs && job.startMs + Math.round(ageMs)
     const end = nowMs !== undefined && { endMs: nowMs }
     if (outcome.to === 'deleted') {
-      const { error, lastError, ...done } = job
       const result = outcome.isResultDropped === true ? { isResultDropped: true } : { result: ending!.result }
-      return { ...done, state: 'done', ...result, ...end }
+      // The record is new, and each further copy would cost a plain job about a percent.
+      return Object.assign(job.lastError === undefined ? job : withoutError(job), { state: 'done' }, result, end)
     }
     const { error, stack } = outcome
     const failed = {
@@ -154,3 +154,5 @@ export class TaskListeners {
     return this.#listeners[name]
   }
 }
+
+const withoutError = ({ error: _error, lastError: _lastError, ...job }: TaskJob): TaskJob => job
