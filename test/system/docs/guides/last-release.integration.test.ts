@@ -54,7 +54,10 @@ const breaks: Readonly<Record<string, Break>> = {
     'd --idempotency': 'd --keep 1d --idempotency',
     '2h --': '2h --keep 1d --'
   }),
-  'docs/guides/retries.md': keptForWait({ "'anna@example.com' })": "'anna@example.com' }, { keep: '1h' })" }),
+  'docs/guides/job-failures.md': keptForWait({
+    "'anna@example.com' })": "'anna@example.com' }, { keep: '1h' })",
+    'last error: ': 'error: '
+  }),
   'examples/jobs-broker.mjs': keptForKey({ "'order-17' }": "'order-17', keep: '1d' }" }),
   'examples/jobs-control.mjs': keptForWait({ "delay: '100ms' }": "delay: '100ms', keep: '1m' }" }),
   'examples/jobs-key-rates.mjs': keptForWait({
@@ -96,6 +99,7 @@ const notRun: Readonly<Record<string, string>> = {
   'examples/jobs-redis.mjs': 'only its comment has changed, which now gives the step',
   'docs/guides/nestjs.md': 'its module and service make the same calls as examples/nestjs, which is unchanged',
   'examples/word-count.mjs': "with the step, it is today's example",
+  'examples/python/worker.py': 'it only reads newer names of two fields, and responses still have the old ones',
   'examples/webhooks/webhooks.test.mts': 'it has only gained a test of redirects',
   'README.md': "today's README only adds a job to its program, and the step to its command for Docker",
   'docs/security/clients.md': "with the step, its commands are those of today's page",
