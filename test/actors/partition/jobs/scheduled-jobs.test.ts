@@ -22,7 +22,7 @@ const set = async (jobs: Jobs, template: object, every: '1s' | '3650d' = '3650d'
   await jobs.call({
     kind: 'set-schedule',
     name: 'sweep',
-    timing: timingOf({ every }, 'jobs'),
+    timing: timingOf({ every, overlap: 'skip' }, 'jobs'),
     template: { ...plain, value: Buffer.from('x'), ...template }
   })
 const triggerRequest = { kind: 'control-schedule', name: 'sweep', tube: '', action: 'trigger' }
