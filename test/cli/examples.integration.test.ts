@@ -134,7 +134,7 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
     await putJob('--idempotency-key welcome-anna --keep 0')
   }],
   [
-    /^jobs (reserve|stats|peek|cancel|delete|bury|pause|resume) /,
+    /^jobs (reserve|stats|peek|cancel|delete|bury|pause|resume) (?!.*--token)/,
     async () => ({ 17: await putJob(), 18: await putJob() })
   ],
   [/^jobs kick /, async () => ({ 17: await putJob('--delay 1h') })]
@@ -158,6 +158,9 @@ for (
       const running = startRingmq(line.split(' '), { cwd: folder })
       await running.until(/hello/)
       t.equal(await running.end('SIGINT'), 0)
-    } else t.match(await (line.includes(' < ') ? runInShell(line) : run(line)), { code: 0 })
+    } else {
+      const { code, stderr } = await (line.includes(' < ') ? runInShell(line) : run(line))
+      t.equal(code, 0, stderr)
+    }
   })
 }

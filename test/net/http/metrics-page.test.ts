@@ -155,7 +155,7 @@ t.test('tubes of the job queue', async t => {
   const limits = { concurrency: 0, keyConcurrency: 2, rate: 5, perMs: 1000, burst: 0, attemptsMax: 3 }
   const limited = { name: 'd', ...counts, limits, heldBy: 'rate' as const, keys: 12, keysAtLimit: 13, exhausted: 14 }
   const page = await metricsPage(createMetrics(1), {}, { ...facts, tubes: { tubes: [limited], omitted: 0 } })
-  t.same(page.text.match(/^ringmq_tube_(limited|at|keys|exhausted).*$/gm), [
+  t.same(page.text.match(/^ringmq_tube_(limited|at_|keys|exhausted).*$/gm), [
     'ringmq_tube_limited{tube="d"} 1',
     'ringmq_tube_at_concurrency_limit{tube="d"} 0',
     'ringmq_tube_at_rate_limit{tube="d"} 1',

@@ -30,7 +30,7 @@ t.test('each bound admits its own value, and names itself beyond it', async t =>
     [(more: number) => chain(100 + more), /100 jobs deep/],
     [(more: number) => wide(10_000 + more), /more than 10000 jobs/],
     [(more: number) => [job({ key: 'ä'.repeat(100 + more) })], /key has 202 bytes/],
-    [(more: number) => [job({ keepMs: 7 * 86_400_000 + more })], /seven days/],
+    [(more: number) => [job({ keepMs: 30 * 86_400_000 + more })], /30 days/],
     [
       (
         more: number

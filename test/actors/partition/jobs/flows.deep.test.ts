@@ -44,7 +44,7 @@ function stateOf (job: Job): string {
 function expected (job: Job): string {
   const state = stateOf(job)
   if (state === 'completed') return `completed ${job.name}!`
-  if (state === 'unknown' || state === 'cancelled') return state
+  if (state === 'unknown') return state
   return state === 'failed' || job.error !== undefined ? `${state} (oops)` : state
 }
 
