@@ -75,7 +75,7 @@ const tubeMetrics: readonly TubeMetric[] = [
   },
   {
     name: 'exhausted_total',
-    help: 'Jobs that were buried at the limit of attempts',
+    help: 'Jobs that were buried at the limit set by jobs limit --attempts',
     type: 'counter',
     value: ({ limits, exhausted }) => limits && exhausted
   }
