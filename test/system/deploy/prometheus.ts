@@ -73,6 +73,8 @@ export async function testPrometheus (t: Test, global: object, pauseMs: number):
     for (const { partition, offset } of await consumer.poll(500)) {
       await consumer.commitOffset('orders', partition, offset + 1)
     }
+    await queue.put('reports', 'runs')
+    await queue.delete((await queue.reserve('reports'))!)
     await sleep(pauseMs)
   }
   /** Returns the queries that still have no data after a generous number of scrapes. */
