@@ -2,6 +2,7 @@
 import { type Command, Option } from 'commander'
 import { defaultConfigFile, type Session, withSession } from './client-session.ts'
 import { collect } from './command.ts'
+import { idleFlag } from './failure.ts'
 import { examples } from './help.ts'
 
 /** @param words  the positional arguments */
@@ -46,28 +47,19 @@ export function addClientCommand<Flags extends object> (
     })
 }
 
-/** Adds flags for the keys of a client's config file. Flags that the command does not use are hidden from --help. */
-export function acceptClientFileFlags (command: Command): void {
-  for (const name of ['topic', 'partition', 'message', 'offset', 'count', 'partitions', 'replicas']) {
-    if (command.options.some(option => option.name() === name)) continue
-    command.addOption(new Option(`--${name} <value>`).hideHelp())
-    noteIgnored(command, name, 'by this command')
-  }
-}
-
 /**
- * Prints a note if a flag is typed where it has no effect. That is no error, because scripts may pass such flags.
- * @param where  completes "--flag is ignored"
+ * Makes the command fail before it runs, if a flag is typed where it has no effect.
+ * @param where  completes "--flag has no effect"
  */
-export function noteIgnored (
+export function refuseIdle (
   command: Command,
   name: string,
   where: string,
-  isIgnored: (flags: Readonly<Record<string, unknown>>) => boolean = () => true
+  isIdle: (flags: Readonly<Record<string, unknown>>) => boolean
 ): Command {
   return command.hook('preAction', () => {
     const isTyped = command.getOptionValueSource(new Option(`--${name}`).attributeName()) === 'cli'
-    if (isTyped && isIgnored(command.opts())) console.error(`note: --${name} is ignored ${where}`)
+    if (isTyped && isIdle(command.opts())) throw idleFlag(name, where)
   })
 }
 

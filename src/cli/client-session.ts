@@ -21,7 +21,7 @@ export const defaultConfigFile = 'configs/client.json'
 
 export interface ClientFlags extends ProfileFlags {
   readonly broker?: string[]
-  /** The configuration files that were named. Only the last one is used. */
+  /** The files that were named: at most one of settings, and one of Kafka's properties. */
   readonly config?: readonly string[]
   /** Topic settings, each in the form `name=value`. */
   readonly set?: readonly string[]
@@ -105,6 +105,11 @@ export async function withSession (
   flags: ClientFlags,
   run: (session: Session) => Promise<void>
 ): Promise<void> {
+  const files = flags.config ?? []
+  const properties = new Set([flags.commandConfig ?? [], files.filter(isProperties)].flat())
+  if (properties.size > 1 || new Set(files.filter(path => !isProperties(path))).size > 1) {
+    throw usageError("only one --config file and one file of Kafka's properties can be read; leave the others out")
+  }
   const loaded = loadConfig(flags)
   for (const warning of loaded.warnings) console.error(`ringmq: ${warning}`)
   // Imported lazily, because `ringmq broker` does not need the client.
@@ -113,10 +118,7 @@ export async function withSession (
     import('./profiles/target.ts'),
     import('./profiles/profile.ts')
   ])
-  const commandConfig = flags.commandConfig ?? flags.config?.findLast(isProperties)
-  if (flags.config?.some(path => isProperties(path) && path !== commandConfig)) {
-    console.error("ringmq: only one file of Kafka's properties is read: that of --command-config, or else the last")
-  }
+  const [commandConfig] = properties
   const target = chooseTarget({ profile: flags.profile, commandConfig }, namedBrokers(flags, loaded))
   const config = {
     ...loaded.config,

@@ -8,7 +8,7 @@ import { AccessError } from '../client/errors/access-error.ts'
 import { BrokerError, isDenial, outageHint } from '../client/errors/broker-error.ts'
 import { ConnectionError, silentPortAdvice } from '../client/errors/connection-error.ts'
 import { RingMQError } from '../client/errors/error.ts'
-import { commandLine, type TargetFlags } from './command-line.ts'
+import { commandLine, shellWord, type TargetFlags, withCommandLines } from './command-line.ts'
 
 /**
  * The exit code for each kind of failure. Scripts depend on the codes, so their meanings never change. 130 and 143
@@ -50,6 +50,9 @@ export class CliError extends Error {
 }
 
 export const usageError = (message: string): CliError => new CliError(message, exitCode.usage)
+/** @param where  completes "--flag has no effect" */
+export const idleFlag = (name: string, where: string): CliError =>
+  usageError(`--${name} has no effect ${where}; leave it out`)
 export const notFoundError = (message: string): CliError => new CliError(message, exitCode.notFound)
 
 export const noSuchPartition = (topic: string, partition: number, partitionCount: number): CliError =>
@@ -77,7 +80,9 @@ export function describeFailure (
     return { text: error.problems.map(printable).join('\nringmq: '), code: exitCode.usage }
   }
   if (error instanceof SeveralCauses) return { text: error.message, code: exitCode[error.problem] }
-  return { text: withMajorityAdvice(printable(describeError(error, place))), code: codeOf(error) }
+  const foreign = error instanceof RingMQError || error instanceof BackupError ? error.message : ''
+  const text = describeError(error, place).replace(foreign, () => withCommandLines(foreign, place))
+  return { text: withMajorityAdvice(printable(text)), code: codeOf(error) }
 }
 
 /** Kafka's errors for things that do not exist. Some of them are retriable, so they are checked before `canRetry`. */
@@ -182,14 +187,15 @@ function describeConnection ({ address, code, node, advice: cause }: ConnectionE
 
 function describeRejection (error: BrokerError, place: FailurePlace): string {
   const { topic, timeoutMs } = place
+  const name = shellWord(topic, '--topic')
   const command = (words: string): string => commandLine(words, place)
   switch (error.code) {
     case 'UNKNOWN_TOPIC_OR_PARTITION':
-      return `there is no topic ${topic}; create it with: ${command(`topic create ${topic}`)}, or list the topics: ${
+      return `there is no topic ${topic}; create it with: ${command(`topic create ${name}`)}, or list the topics: ${
         command('topic list')
       }`
     case 'TOPIC_ALREADY_EXISTS':
-      return `topic ${topic} exists already; see ${command(`topic describe ${topic}`)}`
+      return `topic ${topic} exists already; see ${command(`topic describe ${name}`)}`
     case 'INVALID_TOPIC_EXCEPTION':
       return `${
         JSON.stringify(topic)
@@ -198,7 +204,7 @@ function describeRejection (error: BrokerError, place: FailurePlace): string {
       return `--replicas: ${error.message}`
     case 'OFFSET_OUT_OF_RANGE':
       return `${topic} has no such offset; use --from earliest, or show the offsets: ${
-        command(`topic describe ${topic}`)
+        command(`topic describe ${name}`)
       }`
     case 'OFFSET_NOT_AVAILABLE':
       return `the broker rejected the request: ${error.message} (${error.code}); a new leader may be waiting for ` +

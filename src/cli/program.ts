@@ -11,6 +11,7 @@ import { addConfigCommands } from './broker/config-program.ts'
 import { addCompletionCommand } from './completion/completion-program.ts'
 import { addDelayCommands } from './delay/delay-program.ts'
 import { addDlqCommands } from './dlq/dlq-program.ts'
+import { usageError } from './failure.ts'
 import { addGroupCommands } from './group/group-program.ts'
 import { addHalfCommands } from './half/half-program.ts'
 import { addJobsCommands } from './jobs/jobs-program.ts'
@@ -54,24 +55,25 @@ export function buildProgram (): Command {
   for (const command of program.commands) {
     // The flags of these two are settings, which have their own checks, and which scripts repeat to override them.
     if (['broker', 'config'].includes(command.name())) continue
-    noteRepeatedFlags(command.hook('preAction', (_group, chosen) => checkValuesOf(chosen)))
+    refuseRepeatedFlags(command.hook('preAction', (_group, chosen) => checkValuesOf(chosen)))
   }
   return program
 }
 
 /**
- * Makes a command and its subcommands warn if a single-value flag is repeated. That is no error, because scripts may
- * rely on the last one winning. The values may be secret, so are not shown.
+ * Makes a command and its subcommands fail if a later flag would replace the value of an earlier one. The values may be
+ * secret, so are not shown.
  */
-function noteRepeatedFlags (command: Command): void {
-  for (const inner of command.commands) noteRepeatedFlags(inner)
-  for (const option of command.options.filter(({ required }) => required)) {
+function refuseRepeatedFlags (command: Command): void {
+  for (const inner of command.commands) refuseRepeatedFlags(inner)
+  // A switch and its --no- form share an attribute.
+  for (const [attribute, options] of Map.groupBy(command.options, option => option.attributeName())) {
     const values = new Set<unknown>()
-    command.on(`option:${option.name()}`, value => values.add(value)).hook('preAction', () => {
-      // Do not warn about repeatable flags. Such a flag merges its values, so its final value equals none of the values
-      // that were typed.
-      if (values.size < 2 || !values.has(command.getOptionValue(option.attributeName()))) return
-      console.error(`ringmq: ${option.long} takes one value, so only the last one is used`)
+    for (const option of options) command.on(`option:${option.name()}`, value => values.add(value ?? !option.negate))
+    command.hook('preAction', () => {
+      // A repeatable flag merges its values, so its final value equals none of those that were typed.
+      if (values.size < 2 || !values.has(command.getOptionValue(attribute))) return
+      throw usageError(`${options.map(({ long }) => long).join(' or ')} takes one value, but has several; give it once`)
     })
   }
 }

@@ -93,27 +93,15 @@ t.test('the result of a job that keeps none', async t => {
 })
 
 t.test('flags and settings of commands', async t => {
-  const delayed = await queue.put('later', '', { delay: '1h' })
   const cases: Array<[string, RegExp]> = [
     ['topic create doomed --set segment.jitter.ms=1s', /segment.jitter.ms is accepted, but has no effect/],
     ['topic create doomed --partitions 3 --if-not-exists', /--partitions was not applied; .* keeps 1 partition\n/],
-    ['topic delete doomed --partition 0', /--partition is ignored by this command/],
     ['cluster defaults --set log.roll.jitter.ms=1s', /log.roll.jitter.ms is accepted/],
-    ['group alter readers --set ringmq.share.order=key', /ringmq.share.order has no effect in a consumer group/],
-    ['produce plain a --partitions 3', /--partitions is ignored by this command/],
-    ['produce plain a --key k --key-hash crc32 --partition 0', /--key-hash is ignored with --partition/],
-    ['produce later a --delay 1h --compression gzip', /--compression is ignored with --delay/],
-    ['produce later a --delay 1h --timestamp 2026-01-01', /--timestamp is ignored with --delay/],
-    ['cluster rebalance --wait-timeout 1m', /--wait-timeout is ignored without --wait/],
-    ['cluster drain 1 --undo --wait', /--wait is ignored with --undo/],
-    [`jobs kick --id ${delayed} --count 1`, /--count is ignored with --id/],
-    ['acl grant --user a --operation Read --topic b --dead-letter-suffix .x --dry-run', /ignored without --role/]
+    ['group alter readers --set ringmq.share.order=key', /ringmq.share.order has no effect in a consumer group/]
   ]
   for (const [line, note] of cases) t.match(await notesOf(t, line), note, line)
   const quiet = ['topic create plain --partitions 1 --if-not-exists', 'produce plain a --compression gzip']
   for (const line of [...quiet, 'consume plain --offset 0 --count 1']) t.equal(await notesOf(t, line), '', line)
-  const salvage = ['backup', 'salvage', '--store', t.testdir(), '--data-dir', t.testdirName, '--skip-interrupted']
-  t.match((await runHere(t, salvage)).stderr, /--skip-interrupted is ignored without --finish/)
 })
 
 t.test('routes of the HTTP API', async t => {

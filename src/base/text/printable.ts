@@ -1,5 +1,5 @@
 /** Matches the characters that a terminal does not print or treats as control codes, including line breaks. */
-const unprintable = /[\p{C}\p{Zl}\p{Zp}]/gu
+export const unprintable = /[\p{C}\p{Zl}\p{Zp}]/gu
 
 /** Escapes the unprintable characters in a line of JSON, whose values stay the same. */
 export function printableJson (line: string): string {

@@ -1,6 +1,6 @@
 /** Defines the `ringmq acl` commands, with their flags and help. */
 import { type Command, Option } from 'commander'
-import { addClientGroup, noteIgnored } from '../client-command.ts'
+import { addClientGroup, refuseIdle } from '../client-command.ts'
 import { collect } from '../command.ts'
 import type { Role } from './roles.ts'
 
@@ -34,7 +34,7 @@ export function addAclCommands (program: Command): void {
       .option('--cluster', 'the cluster itself')
       .option('--literal', 'take a * at the end as part of the name')
   const namesRights = (command: Command): Command =>
-    selects(noteIgnored(command, 'dead-letter-suffix', 'without --role', flags => !('role' in flags)))
+    selects(refuseIdle(command, 'dead-letter-suffix', 'without --role', flags => !('role' in flags)))
       .addOption(new Option('--role <role>', 'all rights that such a program needs').choices(Object.keys(roles)))
       .option('--operation <name>', 'instead of a role: Read, Write, Create, Delete, Alter, Describe, All, …', collect)
       .option('--dead-letter-suffix <text>', 'the topicSuffix of the retry policy (default: .dlq)')

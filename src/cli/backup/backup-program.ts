@@ -1,6 +1,6 @@
 /** Defines the `ringmq backup` commands, with their flags and help. */
 import type { Command } from 'commander'
-import { addClientCommand, noteIgnored } from '../client-command.ts'
+import { addClientCommand, refuseIdle } from '../client-command.ts'
 import { collect } from '../command.ts'
 import { examples } from '../help.ts'
 import type { CompareFlags } from './compare-command.ts'
@@ -110,5 +110,5 @@ export function addBackupCommands (program: Command): void {
     .option('--cluster <id>', 'the cluster, if the store has several or the folder has lost its identity')
     .addHelpText('after', '\nFor all steps, see docs/operations/disasters.md.')
     .action(async (flags: SalvageFlags) => await (await import('./salvage-command.ts')).salvage(flags))
-  noteIgnored(salvage, 'skip-interrupted', 'without --finish', flags => !('finish' in flags))
+  refuseIdle(salvage, 'skip-interrupted', 'without --finish', flags => !('finish' in flags))
 }

@@ -10,7 +10,7 @@ import { batchedSendsProblem } from '../../broker/reactor/batched-sends.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { directIoProblem } from '../../broker/main/direct-io-problem.ts'
 import { sendfileProblem } from '../../broker/reactor/sendfile.ts'
-import { programName, shellWord } from '../command-line.ts'
+import { brokerFlag, programName, shellWord } from '../command-line.ts'
 
 export function banner (config: BrokerConfig, broker: Broker): string {
   const { address, port, threads, threadPorts } = broker
@@ -18,7 +18,7 @@ export function banner (config: BrokerConfig, broker: Broker): string {
   const listeners = listenersOf(config)
   const first = listeners[0]!
   const needsProfile = first.login === 'required' || first.tls === 'required'
-  const target = needsProfile ? profileFlags(config, broker) : here === '127.0.0.1:9092' ? '' : ` --broker ${here}`
+  const target = needsProfile ? profileFlags(config, broker) : here === '127.0.0.1:9092' ? '' : brokerFlag([here])
   const problem = sendfileProblem(config)
   const folder = `${resolve(config.dataDir)}${broker.isNew ? ' (new)' : ''}`
   return [
@@ -84,5 +84,5 @@ function policy ({ tls, login, principal, mechanisms, certificate }: ListenerCon
 function profileFlags ({ securityDir }: BrokerConfig, { host, port }: Broker): string {
   const file = join(securityDir, '..', 'profile.yaml')
   const profile = existsSync(file) ? shellWord(resolve(file)) : 'PROFILE'
-  return ` --profile ${profile}${port === 9092 ? '' : ` --broker ${formatAddress({ host, port })}`}`
+  return ` --profile ${profile}${port === 9092 ? '' : brokerFlag([formatAddress({ host, port })])}`
 }

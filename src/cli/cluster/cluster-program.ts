@@ -1,6 +1,6 @@
 /** Defines the `ringmq cluster` commands, with their flags and help. */
 import type { Command } from 'commander'
-import { addClientGroup, noteIgnored } from '../client-command.ts'
+import { addClientGroup, refuseIdle } from '../client-command.ts'
 import type { ClusterFlags } from './cluster-commands.ts'
 import type { LogLevelFlags } from './log-level-command.ts'
 import { collect } from '../command.ts'
@@ -111,8 +111,8 @@ function namesBroker (command: Command): Command {
 }
 
 function waits (command: Command): Command {
-  noteIgnored(command, 'wait-timeout', 'without --wait', flags => !('wait' in flags))
-  noteIgnored(command, 'wait', 'with --undo', flags => 'undo' in flags)
+  refuseIdle(command, 'wait-timeout', 'without --wait', flags => !('wait' in flags))
+  refuseIdle(command, 'wait', 'with --undo', flags => 'undo' in flags)
   return command
     .option('--dry-run', 'only show what would move')
     .option('--wait', 'wait until all replicas have moved, with a progress bar')

@@ -6,7 +6,7 @@ import { suggestion } from '../../base/text/nearest.ts'
 import { JobClient, type SeenJob, type TubeCounts } from '../../client/jobs/job-client.ts'
 import { countIn, countsIn, firstJobs, isKnownTube, shownCounts, statesOf } from '../../jobs/broker/shown-jobs.ts'
 import type { Session } from '../client-session.ts'
-import { CliError, exitCode, notFoundError, usageError } from '../failure.ts'
+import { CliError, exitCode, idleFlag, notFoundError, usageError } from '../failure.ts'
 import { buriedAdvice, buriedAdviceForTube } from './buried-descendant.ts'
 import {
   checkTubes,
@@ -128,7 +128,7 @@ async function peekJob (client: JobClient, id: number, count: number, json: bool
 }
 
 export async function kickJobs (session: Session, flags: JobsFlags, names: readonly string[]): Promise<void> {
-  if (flags.id === true && flags.count !== undefined) printNote('note: --count is ignored with --id')
+  if (flags.id === true && flags.count !== undefined) throw idleFlag('count', 'with --id')
   if (flags.id === true) return await finishJobs(session, flags, 'kick', names)
   checkTubes(names)
   const { cluster, config } = session

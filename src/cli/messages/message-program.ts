@@ -1,6 +1,6 @@
 /** Defines `ringmq produce` and `ringmq consume`, with their flags and help. */
 import { type Command, Option } from 'commander'
-import { acceptClientFileFlags, addClientCommand, noteIgnored } from '../client-command.ts'
+import { addClientCommand, refuseIdle } from '../client-command.ts'
 import { collect } from '../command.ts'
 import type { ConsumeFlags } from './consume-range.ts'
 import type { ProduceFlags } from './produce-input.ts'
@@ -67,9 +67,8 @@ export function addMessageCommands (program: Command): void {
         "\n--key reads only the partitions that RingMQ and Kafka's Java client choose for the key. " +
         'Others, such as kcat, may choose another one: --partition -1 reads all.'
     )
-  for (const name of ['timestamp', 'compression']) noteIgnored(produce, name, 'with --delay', flags => 'delay' in flags)
-  noteIgnored(produce, 'key-hash', 'with --partition', flags => Number(flags['partition']) >= 0)
+  for (const name of ['timestamp', 'compression']) refuseIdle(produce, name, 'with --delay', flags => 'delay' in flags)
+  refuseIdle(produce, 'key-hash', 'with --partition', flags => Number(flags['partition']) >= 0)
   addSchemaFlags(produce, 'encode')
   addSchemaFlags(consume, 'decode')
-  for (const command of [produce, consume]) acceptClientFileFlags(command)
 }

@@ -46,36 +46,33 @@ export function chooseTarget ({ profile: flagged, commandConfig }: ProfileFlags,
   }
   const word = commandConfig ?? flagged ?? (process.env.RINGMQ_PROFILE || undefined)
   if (word === undefined) return defaultTarget(named)
-  if (word === '') return withoutProfile(named.list)
+  if (word === '') return { brokers: named.list, profile: undefined, flags: ` --profile ''${flagFor(named)}` }
   const profile = commandConfig === undefined ? findProfile(word) : readKafkaProperties(expandHome(word))
-  const flag = commandConfig !== undefined ? '--command-config' : flagged !== undefined ? '--profile' : undefined
-  const flags = flag === undefined ? '' : ` ${flag} ${shellWord(word)}`
+  // A variable may have been set for this command alone, so suggested commands get its value as a flag.
+  const flags = ` ${commandConfig === undefined ? '--profile' : '--command-config'} ${shellWord(word)}`
   // --broker always overrides the profile's brokers. RINGMQ_BROKER does so only if the profile was not named on the
   // command line, or lists no brokers.
   const isNamed = named.from === 'flag' ||
-    (named.from === 'variable' && (flag === undefined || profile.brokers.length === 0))
+    (named.from === 'variable' && ((commandConfig ?? flagged) === undefined || profile.brokers.length === 0))
   if (!isNamed) {
     if (profile.brokers.length > 0) return { brokers: profile.brokers, profile, flags }
     throw usageError(`${profile.label} has no bootstrap.servers; add --broker HOST:PORT`)
   }
   requireOwn(profile, named.list)
-  return { brokers: named.list, profile, flags: `${flags} --broker ${named.list.join(',')}` }
+  return { brokers: named.list, profile, flags: flags + brokerFlag(named.list) }
 }
 
-/** Returns a target without credentials. If RINGMQ_PROFILE is set, suggested commands get `--profile ''`. */
-function withoutProfile (brokers: readonly string[]): Target {
-  const flags = `${process.env.RINGMQ_PROFILE ? " --profile ''" : ''}${brokerFlag(brokers)}`
-  return { brokers, profile: undefined, flags }
-}
+const flagFor = ({ list, from }: NamedBrokers): string => from === 'default' ? '' : brokerFlag(list)
 
 /** The profile `default` applies unless the command names other brokers. */
-function defaultTarget ({ list, from }: NamedBrokers): Target {
+function defaultTarget (named: NamedBrokers): Target {
+  const { list, from } = named
+  const target = { brokers: list, flags: flagFor(named) }
   const values = readSavedProfile('default')
   const profile = values && profileOf('profile default', values)
-  if (profile === undefined) return withoutProfile(list)
+  if (profile === undefined) return { ...target, profile }
   if (from === 'default') return { brokers: profile.brokers, profile, flags: '' }
   const isOwn = foreignBroker(profile, list, addressOf) === undefined
-  const target = { brokers: list, flags: ` --broker ${list.join(',')}` }
   return isOwn ? { ...target, profile } : { ...target, profile: undefined, skipped: profile }
 }
 

@@ -1,7 +1,7 @@
 /** Defines the `ringmq topic` commands, with their flags and help. */
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
-import { acceptClientFileFlags, addClientCommand, type ClientRun } from '../client-command.ts'
+import { addClientCommand, type ClientRun } from '../client-command.ts'
 import { collect } from '../command.ts'
 import type { TopicFlags } from './topic-changes.ts'
 
@@ -25,11 +25,10 @@ export function addTopicCommands (program: Command): void {
     addFlags = (command: Command): Command => command
   ): void => {
     const run: ClientRun<TopicFlags> = async (session, flags) => await (await load())[name](session, flags)
-    const command = addFlags(addClientCommand(topic, usage, about, lines, run))
+    addFlags(addClientCommand(topic, usage, about, lines, run))
     const other = otherNames[usage]
     if (other === undefined) return
-    const twin = addClientCommand(program, other, about, lines.map(line => `topic ${line}`), run, { hidden: true })
-    for (const each of [command, addFlags(twin)]) acceptClientFileFlags(each)
+    addFlags(addClientCommand(program, other, about, lines.map(line => `topic ${line}`), run, { hidden: true }))
   }
 
   add(

@@ -46,7 +46,7 @@ t.test("a profile's credentials go only to its own brokers", async t => {
 
 t.test('RINGMQ_PROFILE yields to flags, but not to a configuration file', async t => {
   useProfiles(t, profiles, { RINGMQ_PROFILE: 'plain' })
-  t.match(chooseTarget({}, named('file', 'other.test')), { brokers: ['plain.test'], flags: /^$/ })
+  t.match(chooseTarget({}, named('file', 'other.test')), { brokers: ['plain.test'], flags: ' --profile plain' })
   t.throws(() => chooseTarget({}, named('variable', 'other.test')), /not sent/)
   t.equal(chooseTarget({ profile: 'prod' }, named('default', 'a')).profile!.label, 'profile prod')
   t.equal(chooseTarget({ profile: '' }, named('flag', 'other.test')).profile, undefined)

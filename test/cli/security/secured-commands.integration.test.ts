@@ -230,15 +230,6 @@ t.test('a worker finishes the jobs that it holds, and is told which right others
   await succeed(`jobs delete ${id} --token ${token} --profile worker`)
 })
 
-t.test('a repeated flag gets a note if it loses a value', async t => {
-  const grant = 'acl grant --dry-run --user a --role consumer --topic x --topic y --group g --group h'
-  t.equal((await run(`${grant} --user a`)).stderr, '')
-  const { code, stdout, stderr } = await run(`${grant} --user b --user c`)
-  t.same([code, stderr], [0, 'ringmq: --user takes one value, so only the last one is used\n'])
-  t.match(stdout, 'User:c')
-  t.match(await run(`${grant} --role consumer --role monitor --role consumer`), { stderr: /--role takes one value/ })
-})
-
 t.test('an empty list says that rights may hide entries', async t => {
   for (const noun of ['topic', 'group']) t.match(await succeed(`${noun} list --profile worker`), /this client may see/)
   t.match(await succeed('dlq list --topic orders --profile worker'), /of orders that this client may see/)

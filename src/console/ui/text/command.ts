@@ -1,4 +1,5 @@
 /** Requests to the HTTP API as data, and as the curl commands that the console offers for them. */
+import { octal, quotedForShell } from '../../../base/text/shell.ts'
 import { hiddenCharacters } from './visible.ts'
 import { root } from './root.ts'
 
@@ -29,33 +30,22 @@ export function urlOf ({ path, query }: Call): string {
   return `${root}/api/v1/${path}${queryString(query)}`
 }
 
-/** Quotes one word for a shell. Hidden characters become escapes, so what a user reads is what the shell runs. */
-function shellWord (word: string): string {
-  if (/^[\w@%+:,./-]+$/.test(word)) return word
-  if (word.search(hiddenCharacters) < 0) return `'${word.replaceAll("'", "'\\''")}'`
-  return `$'${word.replace(/['\\]/g, '\\$&').replace(hiddenCharacters, octal)}'`
-}
-
-function octal (character: string): string {
-  return [...new TextEncoder().encode(character)].map(byte => `\\${byte.toString(8).padStart(3, '0')}`).join('')
-}
-
 /** Builds the curl command for a request. Masks any password in the body, to keep it out of the shell's history. */
 export function curl (call: Call, origin: string, login: readonly string[] = []): string {
-  const words = ['curl', ...login.map(shellWord)]
+  const words = ['curl', ...login.map(quotedForShell)]
   if (call.method !== 'GET') words.push('-X', call.method)
-  const lines = [[...words, shellWord(origin + urlOf(call))].join(' ')]
+  const lines = [[...words, quotedForShell(origin + urlOf(call))].join(' ')]
   if (typeof call.body === 'string') {
     // The body is piped in from printf, because it may contain a zero byte, which a command-line argument cannot.
     const format = call.body.replace(/[%\\]/g, '$&$&').replace(hiddenCharacters, octal)
-    return `printf -- ${shellWord(format)} | ${lines[0]} --data-binary @-`
+    return `printf -- ${quotedForShell(format)} | ${lines[0]} --data-binary @-`
   }
   if (call.body !== undefined) {
     const json = JSON.stringify(call.body, (name, value) => name === 'password' ? 'PASSWORD' : value).replace(
       hiddenCharacters,
       character => character.split('').map(unit => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`).join('')
     )
-    lines.push("-H 'content-type: application/json'", `-d ${shellWord(json)}`)
+    lines.push("-H 'content-type: application/json'", `-d ${quotedForShell(json)}`)
   }
   return lines.join(' \\\n  ')
 }
