@@ -1,4 +1,4 @@
-/** Calls, commands and routes that succeed without their effect, or ignore an argument, say so. */
+/** Calls and commands that succeed without their effect, or ignore an argument, say so. */
 import { setImmediate } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { RingMQ } from '../../src/index.ts'
@@ -33,13 +33,6 @@ async function notesOf (t: Test, line: string): Promise<string> {
   const { code, stderr } = await runHere(t, [...line.split(' '), '--broker', broker.address])
   t.equal(code, 0, line)
   return stderr
-}
-
-/** Returns the warning of a request, which must succeed. */
-async function headerOf (t: Test, ...call: Parameters<typeof api>): Promise<unknown> {
-  const { status, headers } = await api(...call)
-  t.ok(status < 300, call[0])
-  return headers['ringmq-warning']
 }
 
 async function reserved (tube: string, query = ''): Promise<{ id: number, token: number }> {
@@ -80,16 +73,12 @@ t.test('the pause of a partition that a consumer does not have', async t => {
 })
 
 t.test('the result of a job that keeps none', async t => {
-  const byCommand = ({ id, token }: { id: number, token: number }) =>
+  const finish = ({ id, token }: { id: number, token: number }) =>
     notesOf(t, `jobs delete ${id} --token ${token} --result sent`)
-  const byRoute = ({ id, token }: { id: number, token: number }) =>
-    headerOf(t, `PUT /jobs/${id}/result?token=${token}`, 'sent')
-  for (const finish of [byCommand, byRoute]) {
-    t.match(await finish(await reserved('results')), /result .*is not stored/)
-    t.notOk(await finish(await reserved('results', '?keep=1m')))
-    await queue.putFlow({ topic: 'parents', body: '', children: [{ topic: 'children', body: '' }] })
-    t.notOk(await finish((await okOf(api)('POST /tubes/children/reserve')).items[0]), 'a child keeps its result')
-  }
+  t.match(await finish(await reserved('results')), /result .*is not stored/)
+  t.notOk(await finish(await reserved('results', '?keep=1m')))
+  await queue.putFlow({ topic: 'parents', body: '', children: [{ topic: 'children', body: '' }] })
+  t.notOk(await finish((await okOf(api)('POST /tubes/children/reserve')).items[0]), 'a child keeps its result')
 })
 
 t.test('flags and settings of commands', async t => {
@@ -102,30 +91,4 @@ t.test('flags and settings of commands', async t => {
   for (const [line, note] of cases) t.match(await notesOf(t, line), note, line)
   const quiet = ['topic create plain --partitions 1 --if-not-exists', 'produce plain a --compression gzip']
   for (const line of [...quiet, 'consume plain --offset 0 --count 1']) t.equal(await notesOf(t, line), '', line)
-})
-
-t.test('routes of the HTTP API', async t => {
-  const [{ id, token }, idle] = [await reserved('routes'), { 'segment.jitter.ms': '1s' }]
-  const offsets = [{ topic: 'plain', partition: 0, offset: 0 }]
-  const cases: Array<[Parameters<typeof api>, RegExp | undefined]> = [
-    [['POST /topics', { name: 'web', settings: idle }], /^the setting segment.jitter.ms is accepted/],
-    [['PATCH /cluster/defaults', idle], /segment.jitter.ms is accepted/],
-    [['PATCH /groups/readers/settings', { 'share.assignment.interval.ms': '1' }], /interval.ms is accepted/],
-    [['POST /tubes/routes/reserve', { wait: '1s' }], /^the body is ignored/],
-    [['POST /tubes/routes/reserve', {}], undefined],
-    [['PUT /groups/readers/offsets', { offsets, items: [] }], undefined],
-    [['DELETE /cluster/rebalance'], /^no move of a rebalance was left/],
-    [[`POST /jobs/${id}/release?token=${token}&delay=1m&priority=1&error=x`, 'stack'], undefined]
-  ]
-  const refused: Array<Parameters<typeof api>> = [
-    ['PUT /groups/readers/offsets', { offsets, dryRun: true }],
-    [`POST /jobs/${id}/touch?token=${token}&delay=1m`],
-    [`POST /jobs/${id}/release?token=${token}`, { delay: '1m' }]
-  ]
-  for (const call of refused) t.equal((await api(...call)).status, 400, call[0])
-  for (const [call, warning] of cases) {
-    const header = await headerOf(t, ...call)
-    if (warning === undefined) t.equal(header, undefined, call[0])
-    else t.match(header, warning, call[0])
-  }
 })

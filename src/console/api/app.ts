@@ -13,7 +13,6 @@ import { sections } from './sections.ts'
 export const api = new Hono<RouteEnv>()
 
 const routes = Object.values(sections).flat()
-const warningsMax = 10
 const documentPath = `${basePath}/openapi.json`
 
 for (const route of routes) {
@@ -49,15 +48,10 @@ api.all(
 
 async function respond ({ endpoint, handle }: Route, context: RouteContext, request: Request): Promise<Response> {
   try {
-    const warnings: string[] = []
-    const input = { ...await readInput(endpoint, request, context, warnings), warnings }
+    const input = await readInput(endpoint, request, context)
     const result = await unlessAborted(context.signal, async () => await handle(context, input as never, request))
     if (result instanceof Response) return result
-    const response = endpoint.response === undefined ? new Response(null, { status: 204 }) : json(context, result)
-    // A warning may quote a name from the request, and a header takes only one line of ASCII.
-    const warning = warnings.slice(0, warningsMax).join('; ').replace(/[^ -~]/g, '?')
-    if (warning !== '') response.headers.set('ringmq-warning', warning)
-    return response
+    return endpoint.response === undefined ? new Response(null, { status: 204 }) : json(context, result)
   } catch (error) {
     if (error instanceof ProblemError) return problemResponse(error.problem)
     const ended = new Refusal(503, 'CLOSED', 'the request was cancelled; a change may have taken effect')

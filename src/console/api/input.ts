@@ -1,109 +1,158 @@
-/** Reads and validates the path, query and body of a request. */
+/**
+ * Reads the path, query, headers and body of a request as its endpoint declares them. Whatever else the request asks
+ * for is refused here, so that no handler can overlook it.
+ */
 import * as v from 'valibot'
 import { parseKeeping } from '../../base/text/json-text.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { decodeText } from '../../base/text/text-encoding.ts'
-import { replacementOf } from '../../base/text/removed-names.ts'
 import { shown } from '../../client/errors/error.ts'
 import { maybeCollectGarbage, workMemory } from '../memory-pool.ts'
 import type { RouteContext } from '../route-context.ts'
 import { canParse, isTypedJson, jsonLimits } from './bytes.ts'
 import { invalid, Refusal } from './problem.ts'
-import { type Endpoint, type Fields, nameOf } from './schemas/endpoint.ts'
+import { type Endpoint, nameOf } from './schemas/endpoint.ts'
+import { fieldOf, type Typed, unwrapped, validated } from './validation.ts'
 
 /** A body takes about this many times its size while its request runs. A small one is not counted. */
 const growth = { bytes: 3, json: 16 }
 const smallBodyBytes = 4096
 
-/**
- * @param warnings  receives a warning if the endpoint ignores the body
- * @throws Refusal
- */
-export async function readInput (
-  endpoint: Endpoint,
-  request: Request,
-  context: RouteContext,
-  warnings: string[]
-): Promise<object> {
+/** A response that ignored one of these headers would claim something that was not done. */
+const demands = [
+  'If-Match',
+  'If-Unmodified-Since',
+  'Content-Range',
+  'X-HTTP-Method-Override',
+  'X-HTTP-Method',
+  'X-Method-Override'
+]
+/** A read can be repeated, and a whole response satisfies a cache, so these matter only for a change. */
+const changeDemands = [...demands, 'If-None-Match', 'Idempotency-Key', 'X-Idempotency-Key']
+
+/** @throws Refusal */
+export async function readInput (endpoint: Endpoint, request: Request, context: RouteContext): Promise<object> {
   const { pathname, search } = new URL(request.url)
   const { params = {}, query = {}, body } = endpoint
   const input = {
-    params: fromTexts('path', params, pathTexts(endpoint.path, pathname)),
-    query: fromTexts('query', query, queryTexts(search))
+    params: fromTexts('path', v.object(params), pathTexts(endpoint.path, pathname)),
+    query: fromTexts('query', v.object(query), knownTexts(endpoint, formTexts(search.slice(1), 'URL'))),
+    headers: headersOf(endpoint, request.headers)
   }
   const bytes = context.body
+  if (bytes.length > 0) checkPacking(request.headers)
+  if (body === undefined) {
+    if (isEmptyBody(bytes)) return input
+    const names = Object.keys(query).join(', ')
+    throw invalid(`this route takes no body${names === '' ? '' : `; its options go in the URL's query: ${names}`}`)
+  }
   if (bytes.length > smallBodyBytes) {
     await workMemory.reserve(context, bytes.length * (body === 'bytes' ? growth.bytes : growth.json))
     maybeCollectGarbage()
   }
-  if (body === undefined) {
-    // Other fields of a needless body do no harm, but a caller that asks for a preview must not get the change.
-    const text = bytes.toString('latin1')
-    if (/"dryRun"\s*:\s*true/.test(text)) {
-      throw invalid(`this route takes no body, ${'dryRun' in query ? 'but ?dryRun=true' : 'and has no dryRun'}`)
-    }
-    if (/[^\s{}]/.test(text)) warnings.push('the body is ignored, because this route takes none')
-    return input
-  }
-  if (body === 'bytes') return { ...input, body: bytes }
-  return { ...input, body: validated('body', body, jsonOf(bytes, request.headers.get('content-type'))) }
+  return { ...input, body: body === 'bytes' ? bytes : bodyOf(body, bytes, request.headers.get('content-type') ?? '') }
 }
 
-type Texts = ReadonlyArray<readonly [name: string, text: string]>
+/** Whether a body says nothing. Clients that always send JSON write that in several ways. */
+export const isEmptyBody = (body: Uint8Array): boolean =>
+  body.length < 100 && /^(|\{\s*\}|\[\s*\]|null)$/.test(Buffer.from(body).toString().trim())
+
+function headersOf ({ method, headers: fields = {} }: Endpoint, headers: Headers): unknown {
+  const unmet = (method === 'GET' ? demands : changeDemands).find(name => headers.has(name) && !(name in fields))
+  if (unmet !== undefined) throw invalid(`header.${unmet}: this route cannot act on it; send the request without it`)
+  const given = Object.keys(fields).map(name => [name, headers.get(name)])
+  return validated('header', v.object(fields), Object.fromEntries(given))
+}
+
+const unsupported = (detail: string): Refusal => new Refusal(415, 'INVALID_ARGUMENT', detail)
+
+/** Refuses a body whose bytes are only a wrapping of what its sender means. */
+function checkPacking (headers: Headers): void {
+  if (!/^(identity)?$/i.test(headers.get('content-encoding') ?? '')) {
+    throw unsupported('header.Content-Encoding: send the body uncompressed, or omit the header to store it compressed')
+  }
+  if (/^multipart\/form-data/i.test(headers.get('content-type') ?? '')) {
+    throw unsupported(
+      'header.Content-Type: multipart/form-data is not read; send the JSON or the file itself as the body'
+    )
+  }
+}
+
+/** A name without `=` has no text. */
+type Texts = ReadonlyArray<readonly [name: string, text: string | undefined]>
 
 /** Extracts and decodes the path parameters. Hono's own parser would pass on an undecodable segment unchanged. */
 function pathTexts (pattern: string, pathname: string): Texts {
   const parts = pattern.split('/')
   const segments = pathname.split('/').slice(-parts.length)
-  return parts.flatMap((part, at) => part.startsWith(':') ? [[part.slice(1), decoded(segments[at]!, nameOf)]] : [])
+  return parts.flatMap((part, at) =>
+    part.startsWith(':') ? [[part.slice(1), decoded(segments[at]!, nameOf, 'URL')]] : []
+  )
 }
 
-function queryTexts (search: string): Texts {
+function formTexts (form: string, place: string): Texts {
   // Reject escapes that are not UTF-8. URLSearchParams would silently replace them, which could alter a message key.
-  for (const escapes of search.match(/(%[0-9a-f]{2})+/gi) ?? []) decoded(escapes, decodeURIComponent)
-  return [...new URLSearchParams(search)]
+  for (const escapes of form.match(/(%[0-9a-f]{2})+/gi) ?? []) decoded(escapes, decodeURIComponent, place)
+  return form.split('&').flatMap(pair =>
+    // PHP numbers the items of a list, as in header[0]=a.
+    Array.from(
+      new URLSearchParams(`&${pair}`),
+      ([name, text]) => [name.replace(/\[\d*\]$/, ''), pair.includes('=') ? text : undefined]
+    )
+  )
 }
 
-function decoded (text: string, decode: (text: string) => string): string {
+function decoded (text: string, decode: (text: string) => string, place: string): string {
   try {
     return decode(text)
   } catch {
-    throw invalid(`${shown(text)} in the URL is not percent-encoded UTF-8; write % as %25, and send bytes as base64`)
+    throw invalid(
+      `${shown(text)} in the ${place} is not percent-encoded UTF-8; write % as %25, and send bytes as base64`
+    )
   }
 }
 
-function fromTexts (place: string, fields: Fields, texts: Texts): unknown {
-  const values: Record<string, unknown> = {}
-  for (const [name, given] of Map.groupBy(texts, ([name]) => name)) {
-    if (!Object.hasOwn(fields, name)) {
-      throw invalid(`there is no parameter ${shown(name)}${suggestion(name, Object.keys(fields))}`)
-    }
-    const schema = unwrapped(fields[name]!)
-    if (schema.item === undefined && given.length > 1) throw invalid(`${place}.${name} is given more than once`)
-    const all = given.map(([, text]) => converted(schema.item ?? schema, text))
-    values[name] = schema.item === undefined ? all[0] : all
-  }
-  return validated(place, v.object(fields), values)
+function knownTexts ({ query = {}, body }: Endpoint, texts: Texts): Texts {
+  const [name] = texts.find(([name]) => !Object.hasOwn(query, name)) ?? []
+  if (name === undefined) return texts
+  const isOfBody = typeof body === 'object' && Object.hasOwn((body as Typed).entries ?? {}, name)
+  const hint = isOfBody ? '; it is a field of the body' : suggestion(name, Object.keys(query))
+  throw invalid(`there is no parameter ${shown(name)}${hint}`)
 }
 
-interface Typed {
-  readonly type: string
-  readonly wrapped?: Typed
-  readonly item?: Typed
-  readonly entries?: Readonly<Record<string, Typed>>
+function fromTexts (place: string, schema: v.GenericSchema, texts: Texts): unknown {
+  const values = Array.from(Map.groupBy(texts, ([name]) => name), ([name, given]) => {
+    const field = unwrapped(fieldOf(schema, name) ?? v.string())
+    if (field.item === undefined && given.length > 1) throw invalid(`${place}.${name} is given more than once`)
+    const all = given.map(([, text]) => converted(field.item ?? field, text))
+    return [name, field.item === undefined ? all[0] : all]
+  })
+  return validated(place, schema, Object.fromEntries(values))
 }
 
-const unwrapped = (schema: Typed): Typed => schema.wrapped === undefined ? schema : unwrapped(schema.wrapped)
-
-/** Converts a URL parameter to its schema's number or boolean. Invalid text is left for validation to reject. */
-function converted ({ type }: Typed, text: string): unknown {
+/** Converts a parameter to its schema's number or boolean. Invalid text is left for validation to reject. */
+function converted ({ type }: Typed, text: string | undefined): unknown {
+  // A bare `force` is true, but `force=` is not, because PHP writes false as an empty text.
+  if (text === undefined) return type === 'boolean' || ''
   if (type === 'number' && /^-?\d+(\.\d+)?$/.test(text)) return Number(text)
-  if (type === 'boolean' && /^(true|false|)$/.test(text)) return text !== 'false'
+  if (type === 'boolean' && /^(true|1|false|0)$/i.test(text)) return /^[t1]/i.test(text)
   return text
 }
 
-function jsonOf (bytes: Uint8Array, contentType: string | null): unknown {
+const formFieldsMax = 10_000
+
+function bodyOf (schema: v.GenericSchema, bytes: Uint8Array, contentType: string): unknown {
   const text = textOf(bytes, contentType)
+  // curl and PHP give JSON the type of a form too.
+  const isForm = /^application\/x-www-form-urlencoded/i.test(contentType) && /^\w[\w.%[\]-]*=/.test(text)
+  if (!isForm) return validated('body', schema, isEmptyBody(bytes) ? {} : jsonOf(text))
+  if (text.split('&', formFieldsMax + 1).length > formFieldsMax) {
+    throw new Refusal(413, 'REQUEST_TOO_LARGE', `a form has at most ${formFieldsMax} fields; send JSON`)
+  }
+  return fromTexts('body', schema, formTexts(text, 'form'))
+}
+
+function jsonOf (text: string): unknown {
   if (!canParse(Buffer.from(text))) {
     throw new Refusal(413, 'REQUEST_TOO_LARGE', `a body has at most ${jsonLimits.containers} objects and lists`)
   }
@@ -116,39 +165,13 @@ function jsonOf (bytes: Uint8Array, contentType: string | null): unknown {
   }
 }
 
-function textOf (bytes: Uint8Array, contentType: string | null): string {
-  const charset = /;\s*charset="?([^";\s]+)/i.exec(contentType ?? '')?.[1]
+function textOf (bytes: Uint8Array, contentType: string): string {
+  const charset = /;\s*charset="?([^";\s]+)/i.exec(contentType)?.[1]
   try {
     return decodeText(bytes, charset)
   } catch (error) {
     throw error instanceof RangeError
-      ? new Refusal(415, 'INVALID_ARGUMENT', `the charset ${shown(charset)} is unknown; send UTF-8`)
+      ? unsupported(`the charset ${shown(charset)} is unknown; send UTF-8`)
       : invalid(`the body is ${(error as Error).message}, and send other bytes as {"base64": "…"}`)
   }
-}
-
-function validated (place: string, schema: v.GenericSchema, value: unknown): unknown {
-  // Reject arrays here, because valibot would accept an array as an object without fields.
-  if (Array.isArray(value) && schema.type !== 'array') throw invalid(`${place}: expected an object, not a list`)
-  const { success, output, issues } = v.safeParse(schema, value, { abortEarly: true, message: issueText })
-  if (success) return output
-  const path = issues[0].path?.map(({ key }) => String(key)) ?? []
-  throw invalid(`${[place, ...path].join('.')}: ${issues[0].message}${replacementHint(schema, path)}`)
-}
-
-/** Names the replacement if the path leads to a field that was removed. */
-function replacementHint (schema: Typed | undefined, [key, ...rest]: readonly string[]): string {
-  if (schema === undefined || key === undefined) return ''
-  const { item, entries = {} } = unwrapped(schema)
-  if (Object.hasOwn(entries, key) || item !== undefined) return replacementHint(item ?? entries[key], rest)
-  const replacement = replacementOf(key, Object.keys(entries))
-  return replacement === undefined ? '' : `; did you mean ${replacement}?`
-}
-
-/** Describes a validation error. Unlike valibot, it never quotes the value, which may be a password or huge. */
-function issueText ({ kind, type, expected, received }: v.BaseIssue<unknown>): string {
-  if (expected === 'never') return 'there is no such field'
-  if (received === 'undefined') return 'it is missing'
-  if (type === 'integer') return 'expected a whole number'
-  return kind === 'validation' && type.endsWith('_length') ? `expected a length ${expected}` : `expected ${expected}`
 }

@@ -28,13 +28,13 @@ const problems = {
   408: 'The request did not arrive in time.',
   409: 'The state of the cluster does not allow the request.',
   413: 'The body or a message is too large.',
-  415: 'The charset of the body is unknown.',
+  415: 'The encoding, type or charset of the body is not supported.',
   421: 'The broker does not serve this host name.',
   429: 'Too many requests are open, or a quota is exceeded.',
   503: 'A broker is unavailable. A change may have taken effect.'
 }
 
-const parameters = (place: 'path' | 'query', fields: Fields = {}): object[] =>
+const parameters = (place: 'path' | 'query' | 'header', fields: Fields = {}): object[] =>
   Object.entries(fields).map(([name, field]) => {
     const { description, ...schema } = jsonSchemaOf(field)
     return { name, in: place, required: field.type !== 'optional', description, schema }
@@ -54,14 +54,14 @@ const requestBody = (body: NonNullable<Endpoint['body']>): object =>
     : { required: !v.is(body, {}), content: { 'application/json': { schema: jsonSchemaOf(body) } } }
 
 function operation (tag: string, endpoint: Endpoint): object {
-  const { method, path, summary, description = '', right, params, query, body, response } = endpoint
+  const { method, path, summary, description = '', right, params, query, headers, body, response } = endpoint
   return {
     operationId: method.toLowerCase() +
       path.replace(/\/:/g, '/by/').replace(/\W+(\w)/g, (_, next) => next.toUpperCase()),
     tags: [tag],
     summary,
     description: `${description} Rights: ${right}.`.trim(),
-    parameters: [...parameters('path', params), ...parameters('query', query)],
+    parameters: [...parameters('path', params), ...parameters('query', query), ...parameters('header', headers)],
     requestBody: body === undefined ? undefined : requestBody(body),
     responses: {
       ...success(response),

@@ -7,14 +7,9 @@ type Output<E extends Endpoint> = E['response'] extends GenericSchema ? Shape<E[
   : E['response'] extends readonly string[] ? Response
   : void
 
-export interface Warnings {
-  /** What the request has not done, or may have done unexpectedly. A header carries it, since a 204 has no body. */
-  readonly warnings: string[]
-}
-
 export type Handler<E extends Endpoint> = (
   context: RouteContext,
-  input: InputOf<E> & Warnings,
+  input: InputOf<E>,
   request: Request
 ) => Promise<Output<E>>
 

@@ -449,7 +449,7 @@ t.test('a flow runs within limits, and its results are read', async t => {
     (await api('POST /flows', { tube: 'zip', children: [{ tube: 'a', children: [{ tube: 'b', ttr: 'x' }] }] })).json,
     {
       status: 400,
-      detail: /^children\[0\]\.children\[0\]\.ttr: expected a duration/
+      detail: /^body\.children\[0\]\.children\[0\]\.ttr: expected a duration/
     }
   )
   t.match((await api('POST /flows', { ...flow, keepFailed: 604_800 })).json, {
@@ -583,7 +583,7 @@ t.test('a broker shows its threads, disk and settings', async t => {
   t.match(details.settings.find(({ value }: any) => value === dataDir), { source: 'startBroker' })
   t.match((await api('POST /cluster/rebalance', { throttle: 1000 })).json, { executed: true, bytes: 0 })
   t.match((await api('POST /cluster/rebalance', { replicas: 3 })).json, { status: 409, detail: /as many brokers/ })
-  t.equal((await api('DELETE /cluster/rebalance')).status, 204)
+  t.match((await api('DELETE /cluster/rebalance')).json, { status: 409, detail: /no rebalance is running/ })
   t.match((await api('GET /cluster/placement')).json, { rebalance: { left: 0 } })
   t.match((await api('POST /brokers/99/admit')).json, { status: 404 })
   t.match((await api(`POST /brokers/${id}/drain`, { dryRun: true })).json, { status: 409, detail: /no other broker/ })

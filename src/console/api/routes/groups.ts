@@ -10,7 +10,6 @@ import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { topicsOf } from '../../../client/cluster/topic-ids.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
 import { shown } from '../../../client/errors/error.ts'
-import { groupChangeWarnings } from '../../../client/admin/settings-without-effect.ts'
 import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { bytesFrom } from '../bytes.ts'
@@ -70,9 +69,8 @@ export const groupRoutes = [
     return { settings: await settingsOfGroup(cluster, params.group) }
   }),
 
-  route(schemas.alterGroup, async ({ client }, { params, body, warnings }) => {
+  route(schemas.alterGroup, async ({ client }, { params, body }) => {
     await client.admin().alterGroup(params.group, asTexts(body))
-    warnings.push(...groupChangeWarnings(body))
   }),
 
   route(schemas.readAsGroup, async (context, { params: { group }, body }) => {
@@ -95,7 +93,6 @@ export const groupRoutes = [
   }),
 
   route(schemas.commitOffsets, async (context, { params: { group }, body }) => {
-    if (body['dryRun'] === true) throw invalid('this route has no dryRun; remove it to commit the offsets')
     await commit(context, group, body.offsets).catch((error: unknown) => {
       // A commit creates a missing group, so this error means that the name belongs to a share group.
       throw error instanceof BrokerError && error.code === 'GROUP_ID_NOT_FOUND' ? wrongType(group, 'share') : error

@@ -13,14 +13,15 @@ import { conflict, invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/jobs.ts'
 import { changeJob, hasQueue, unknownJob } from '../survey/jobs.ts'
+import { validated } from '../validation.ts'
 
 const childSchema = v.strictObject(schemas.flowJob)
 const headerKeepMs = 86_400_000
 
 export const jobResultRoutes = [
-  route(schemas.putFlow, async ({ jobs }, { body: { onChildFailure, ...root } }, request) => {
+  route(schemas.putFlow, async ({ jobs }, { body: { onChildFailure, ...root }, headers }) => {
     const flow = flowOf(root, onChildFailure)
-    return (await jobs.put(flow.with(-1, { ...flow.at(-1)!, ...idempotencyOf(root, request) }))).at(-1)!
+    return (await jobs.put(flow.with(-1, { ...flow.at(-1)!, ...idempotencyOf(root, headers) }))).at(-1)!
   }),
 
   route(schemas.getStatus, async (context, { params: { id }, query }) => {
@@ -52,10 +53,8 @@ export const jobResultRoutes = [
     return attachment(result, 'application/octet-stream', `result-${id}.bin`)
   }),
 
-  route(schemas.putResult, async (context, { params: { id }, query: { token }, body, warnings }) => {
-    const isDropped = body.length > 0 && await context.jobs.dropsResult(id)
+  route(schemas.putResult, async (context, { params: { id }, query: { token }, body }) => {
     await changeJob(context, { id, token, to: 'deleted', value: body })
-    if (isDropped) warnings.push('the result is not stored, because the job was put without keep')
   }),
 
   route(schemas.putProgress, async (context, { params: { id }, query: { token }, body }) => {
@@ -69,17 +68,10 @@ type FlowJob = v.InferOutput<typeof childSchema>
 
 export function flowOf (root: FlowJob, onChildFailure: 'fail' | 'run'): NewJob[] {
   const flow = flattenFlow(root, {
-    read: (node, path) => flowNode(path === '' ? root : checkChild(node, path)),
+    read: (node, path) => flowNode(path === '' ? root : validated(`body.${path}`.slice(0, -1), childSchema, node)),
     errorOf: invalid
   })
   return flow.map(job => ({ ...job, onChildFailure }))
-}
-
-function checkChild (node: unknown, path: string): FlowJob {
-  const result = v.safeParse(childSchema, node, { abortEarly: true })
-  if (result.success) return result.output
-  const [issue] = result.issues
-  throw invalid(`${`${path}${v.getDotPath(issue) ?? ''}`.replace(/\.$/, '')}: ${issue.message}`)
 }
 
 const flowNode = (job: FlowJob): FlowNode<Omit<NewJob, 'priority'>> => ({
@@ -96,18 +88,12 @@ export function putOptionsOf (options: Omit<FlowJob, 'tube' | 'body' | 'children
 /** Returns what the idempotency key of a put adds to its job. The key comes from the options, or from a header. */
 export function idempotencyOf (
   { idempotencyKey, keep }: { readonly idempotencyKey?: string | undefined, readonly keep?: number | undefined },
-  { headers }: Request
+  { 'Idempotency-Key': uniqueId }: { readonly 'Idempotency-Key'?: string | undefined }
 ): Pick<NewJob, 'uniqueId' | 'mustMatch' | 'keepMs'> {
-  const header = headers.get('idempotency-key')
-  if (header === null) {
+  if (uniqueId === undefined) {
     if (idempotencyKey === undefined) return {}
     if (keep === undefined) throw invalid(keyNeedsKeepText('idempotencyKey', 'keep'))
     return { uniqueId: idempotencyKey, mustMatch: true }
-  }
-  // The standard puts the key in quotes, and most clients do not.
-  const uniqueId = header.replace(/^"(.*)"$/, '$1')
-  if (!/^[ -~]{1,255}$/.test(uniqueId)) {
-    throw invalid('the header Idempotency-Key has 1 to 255 ASCII characters; send others as idempotencyKey')
   }
   if (uniqueId !== (idempotencyKey ?? uniqueId)) throw invalid('the header Idempotency-Key and idempotencyKey differ')
   return { uniqueId, mustMatch: true, ...keep === undefined && { keepMs: headerKeepMs } }

@@ -21,6 +21,7 @@ import type { RawJobRecord } from '../../../jobs/job-record.ts'
 import { messageMemory, unpackedBytesMax, workMemory } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { attachment, showBytes, type Showing } from '../bytes.ts'
+import { isEmptyBody } from '../input.ts'
 import { cursorOf, keyIn, pageOf } from '../paging.ts'
 import { invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
@@ -96,9 +97,9 @@ export const jobRoutes = [
     return await pageOfJobs(context, tube, { ...query, states: statesOf(query.state) }, matchesMax)
   }),
 
-  route(schemas.putJob, async ({ jobs }, { params: { tube }, query, body }, request) => {
+  route(schemas.putJob, async ({ jobs }, { params: { tube }, query, headers, body }) => {
     const { priority = jobDefaults.priority, debounceId } = query
-    const job = { ...putOptionsOf(query), ...idempotencyOf(query, request), tube, body, priority, debounceId }
+    const job = { ...putOptionsOf(query), ...idempotencyOf(query, headers), tube, body, priority, debounceId }
     return (await jobs.put([job]))[0]!
   }),
 
@@ -184,14 +185,15 @@ export const jobRoutes = [
     for (const name of ['delay', 'priority', 'error'] as const) {
       if (given[name] && !actionsTaking[name].includes(action)) throw invalid(`${action} takes no ?${name}=`)
     }
-    if (!error && /[^\s{}]/.test(Buffer.from(body.subarray(0, 100)).toString('latin1'))) {
+    if (!error && !isEmptyBody(body)) {
       throw invalid('a body needs ?error=; options go in the query, and a result to /jobs/ID/result')
     }
+    if (holdKey && (action !== 'release' || delay === 0)) throw invalid('holdKey needs release, and a ?delay=')
+    if (action === 'cancel' && token !== 0) throw invalid('cancel takes no ?token=; a worker uses delete')
     if (action === 'cancel') return await cancelJob(context, id)
     if (action === 'delete' && token === 0 && await context.jobs.forget(id)) return
     const { to, needsToken } = actions[action]
     if (needsToken && token === 0) throw invalid(`${action} needs ?token=, from the response to reserve`)
-    if (holdKey && (action !== 'release' || delay === 0)) throw invalid('holdKey needs release, and a ?delay=')
     // With `stream: true`, the decoder drops a last character that the size limit has cut in half.
     const stack = error && new TextDecoder().decode(body.subarray(0, jobBounds.stackBytesMax), { stream: true })
     await changeJob(context, { id, token, to, delayMs: delay, holdKey, priority, error, stack })

@@ -20,9 +20,10 @@ import { download, tail } from '../search/streams.ts'
 import { explainDenial } from '../survey/rights.ts'
 
 export const messageRoutes = [
-  route(schemas.produce, async (context, { params: { topic }, query: { header, key, ...sending }, body }) => {
+  route(schemas.produce, async (context, { params: { topic }, query: { header, key, ...sending }, body, ...input }) => {
+    const idempotencyKey = input.headers['Idempotency-Key']
     const headers = header.map(splitHeader).map(([name, value]) => ({ name, value: value ?? null }))
-    return await prepare(context, { topic, key, value: body, headers: headersFrom(headers) }, sending)()
+    return await prepare(context, { topic, key, value: body, headers: headersFrom(headers), idempotencyKey }, sending)()
   }),
 
   route(schemas.produceBatch, async (context, { params: { topic }, body }) => {
@@ -96,10 +97,11 @@ async function warningFor (context: RouteContext, tombstone: NewKey): Promise<st
   return warning
 }
 
+type Content = RawMessage & { readonly idempotencyKey?: string | undefined }
 type Sending = Omit<schemas.NewMessage, 'key' | 'value' | 'headers' | 'schemaIdIn'>
 
 /** Validates a message and returns a function that sends it, so that a batch can be validated before any send. */
-function prepare ({ client }: RouteContext, content: RawMessage, sending: Sending): () => Promise<schemas.Sent> {
+function prepare ({ client }: RouteContext, content: Content, sending: Sending): () => Promise<schemas.Sent> {
   const { partition, timestamp, delay: givenDelay, at, messageGroup, cancelDelayed, cancelDelayedIn, ...rest } = sending
   const conditions: DelayConditions = rest
   const { hold, cancel, release } = conditions
@@ -110,6 +112,10 @@ function prepare ({ client }: RouteContext, content: RawMessage, sending: Sendin
     throw invalid('partition and messageGroup both choose the partition; use one')
   }
   if (delay !== undefined && at !== undefined) throw invalid('delay and at exclude each other')
+  if (isDelayed && timestamp !== undefined) throw invalid('timestamp: a delayed message gets the time of its delivery')
+  if (content.idempotencyKey !== undefined && (isDelayed || messageGroup !== undefined)) {
+    throw invalid('header.Idempotency-Key: it cannot act with a delay or a messageGroup; with a delay, use delayName')
+  }
   const option = conditionNames.find(name => conditions[name] !== undefined && conditions[name] !== false)
   if (option !== undefined && !isDelayed) throw invalid(`${option} needs delay or at`)
   if (option !== undefined && messageGroup !== undefined) throw invalid(`${option} and messageGroup exclude each other`)

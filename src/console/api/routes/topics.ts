@@ -9,7 +9,6 @@ import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { orderedTopic, placedGroups } from '../../../client/ordered/slot-list.ts'
 import { invalid } from '../problem.ts'
 import { pageOf } from '../paging.ts'
-import { topicChangeWarnings } from '../../../client/admin/settings-without-effect.ts'
 import { withoutOffline } from '../../../client/admin/topic-health.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/topics.ts'
@@ -30,8 +29,7 @@ export const topicRoutes = [
     return { ...page, items: summaries, incomplete: survey.gaps }
   }),
 
-  route(schemas.createTopic, async ({ cluster }, { body: { settings, ...topic }, warnings }) => {
-    warnings.push(...topicChangeWarnings(settings))
+  route(schemas.createTopic, async ({ cluster }, { body: { settings, ...topic } }) => {
     const created = await creationOf({ ...topic, config: asTexts(settings) })(cluster)
     const { partitions } = await untilLed(cluster, topic.name) ?? {}
     const counts = partitions && { partitions: partitions.length, replicas: partitions[0]!.replicas.length }
@@ -71,9 +69,8 @@ export const topicRoutes = [
 
   route(schemas.deleteTopic, async ({ client }, { params }) => await client.admin().deleteTopic(params.topic)),
 
-  route(schemas.alterTopic, async ({ client }, { params, body, warnings }) => {
+  route(schemas.alterTopic, async ({ client }, { params, body }) => {
     await client.admin().alterTopic(params.topic, asTexts(body))
-    warnings.push(...topicChangeWarnings(body))
   }),
 
   route(schemas.getTopicDefaults, async ({ client }) => ({
@@ -81,14 +78,12 @@ export const topicRoutes = [
       .map(({ fallback, ...one }) => ({ ...one, default: fallback }))
   })),
 
-  route(schemas.alterTopicDefaults, async ({ client }, { body, warnings }) => {
+  route(schemas.alterTopicDefaults, async ({ client }, { body }) => {
     await client.admin().alterTopicDefaults(asTexts(body))
-    warnings.push(...topicChangeWarnings(body))
   }),
 
-  route(schemas.addPartitions, async ({ cluster }, { params, body, warnings }) => {
-    const warning = await addPartitions(cluster, params.topic, body.total, body.force)
-    if (warning !== undefined) warnings.push(warning)
+  route(schemas.addPartitions, async ({ cluster }, { params, body }) => {
+    await addPartitions(cluster, params.topic, body.total, body.force)
   }),
 
   route(schemas.truncateTopic, async (context, { params, body: { below, partitions, count, dryRun } }) => {

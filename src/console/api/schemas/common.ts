@@ -31,6 +31,15 @@ export const topicName = v.pipe(
 export const flag = (description: string) => v.optional(doc(v.boolean(), description), false)
 export const dryRun = flag('Returns what would happen, and changes nothing.')
 
+export const idempotencyHeader = {
+  'Idempotency-Key': v.optional(v.pipe(
+    v.string(),
+    // The standard puts the key in quotes, and most clients do not.
+    v.transform(key => key.replace(/^"(.*)"$/, '$1')),
+    v.regex(/^[ -~]{1,255}$/, 'expected 1 to 255 ASCII characters')
+  ))
+}
+
 /** A number that is null if it is unknown, for example while a broker is down or without the right to read it. */
 export const known = v.nullable(v.number())
 
@@ -97,7 +106,9 @@ export const moment = parsed(
 
 export const base64 = v.pipe(
   v.string(),
-  v.regex(/^[A-Za-z0-9+/_-]*={0,2}$/, 'expected base64')
+  v.regex(/^[A-Za-z0-9+/_-]*={0,2}$/, 'expected base64'),
+  // A decoder would drop a last digit that makes no byte.
+  v.check(digits => digits.replace(/=+$/, '').length % 4 !== 1, 'expected base64, but its end is missing')
 )
 
 /** Bytes in a request. A plain string stands for `{ text }`. */

@@ -19,9 +19,11 @@ export interface Endpoint {
   /** The parameters in the path and in the query. Numbers, booleans and lists are converted from their text. */
   readonly params?: Fields
   readonly query?: Fields
+  /** Headers such as `If-Match`, which ask for a guarantee. A route that does not declare one refuses it. */
+  readonly headers?: Fields
   /**
-   * The schema of the request body, or `bytes` for raw data. With a schema, the body is parsed as JSON whatever its
-   * Content-Type, and an empty body means `{}`.
+   * The schema of the request body, or `bytes` for raw data. With a schema, the body is JSON whatever its Content-Type,
+   * or else a URL-encoded form. An empty body means `{}`.
    */
   readonly body?: v.GenericSchema | 'bytes'
   /** The JSON response schema, or a list of media types if the handler builds the response. Unset means HTTP 204. */
@@ -45,6 +47,7 @@ export type ResultOf<E extends Endpoint> = E['response'] extends v.GenericSchema
 export interface InputOf<E extends Endpoint> {
   readonly params: Checked<E['params']>
   readonly query: Checked<E['query']>
+  readonly headers: Checked<E['headers']>
   readonly body: E['body'] extends v.GenericSchema ? v.InferOutput<E['body']>
     : E['body'] extends 'bytes' ? Uint8Array
     : undefined

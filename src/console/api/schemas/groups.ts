@@ -187,8 +187,11 @@ export const commitOffsets = endpoint({
   summary: 'Commit offsets for a group that has no members',
   right: 'Read on the group and the topics',
   params: ofGroup,
-  // Unknown fields are ignored, so that a client can send back the response of /groups/:group/read unchanged.
-  body: v.looseObject({ offsets })
+  body: v.strictObject({
+    offsets,
+    items: v.optional(doc(v.unknown(), 'Allowed, like `incomplete`, so that the response of a read can be sent back.')),
+    incomplete: v.optional(v.unknown())
+  })
 })
 
 export const deleteOffsets = endpoint({

@@ -20,6 +20,7 @@ import {
   duration,
   finding,
   flag,
+  idempotencyHeader,
   int32,
   known,
   page,
@@ -329,6 +330,7 @@ export const putJob = endpoint({
   right: 'Write on the tube',
   params: ofTube,
   query: { ...putOptions, idempotencyKey, debounceId: v.optional(debounceId) },
+  headers: idempotencyHeader,
   body: 'bytes',
   response: put
 })
@@ -353,6 +355,7 @@ export const putFlow = endpoint({
   description: 'Either all jobs are stored or none. The response has the id of the root, whose `keepFailed` is ' +
     `the default for all jobs. A job's \`key\` and \`priority\` are the defaults for its children. ${putOnce}`,
   right: 'Write on every tube',
+  headers: idempotencyHeader,
   body: v.strictObject({ ...flowJob, idempotencyKey, onChildFailure: v.optional(onChildFailure, 'fail') }),
   response: put
 })

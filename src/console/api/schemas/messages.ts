@@ -7,6 +7,7 @@ import {
   bytesIn,
   doc,
   duration,
+  idempotencyHeader,
   incomplete,
   int32,
   known,
@@ -89,7 +90,8 @@ export const produce = endpoint({
   method: 'POST',
   path: '/topics/:topic/messages',
   summary: 'Send the body as one message',
-  description: 'The body is stored byte for byte, whatever its type. The response follows the commit.',
+  description: 'The body is stored byte for byte, whatever its type. The response follows the commit. ' +
+    'The header `Idempotency-Key` needs a topic with `ringmq.dedup=id`.',
   right: 'Write on the topic',
   params: ofTopic,
   query: {
@@ -97,6 +99,7 @@ export const produce = endpoint({
     header: v.optional(doc(v.array(v.string()), '`NAME:VALUE`, once for each header.'), []),
     ...sending
   },
+  headers: idempotencyHeader,
   body: 'bytes',
   response: sent
 })

@@ -179,7 +179,8 @@ export const addPartitions = endpoint({
   summary: 'Add partitions to a topic',
   description: 'Most keys then select other partitions. Without `force`, that is refused for a compacted or ' +
     'deduplicating topic with messages, and while messages with keys are unread. That check needs Read and ' +
-    'DescribeConfigs on the topic, and Describe on its groups.',
+    'DescribeConfigs on the topic, and Describe on its groups. If delayed messages with names are waiting, ' +
+    'the topic gets the setting `ringmq.delay.key.partitions`, which keeps those names in their partitions.',
   right: 'Alter on the topic',
   params: ofTopic,
   body: v.strictObject({
