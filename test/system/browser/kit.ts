@@ -143,15 +143,46 @@ export class Tab {
     for (const [label, text] of Object.entries(fields)) await this.action.getByLabel(label, { exact: true }).fill(text)
   }
 
-  /** Audits the open action, submits it and waits until it has succeeded. @throws with the failure that it shows */
+  /** Loads an address, clicks these links and buttons, and waits until the action that opens has its preview. */
+  async open (path: string, ...names: ReadonlyArray<string | RegExp>): Promise<void> {
+    await this.visit(path)
+    for (const name of names) await this.control(name, this.page.getByRole('main')).last().click()
+    await this.previewed()
+  }
+
+  /** Waits until the open action shows the preview of what its form holds now. */
+  async previewed (): Promise<void> {
+    await this.action.locator('form:not(:has([role=progressbar]))').waitFor()
+  }
+
+  /** Audits the open action, and confirms it. */
   async submit (name: string): Promise<void> {
-    const button = this.control(name, this.action)
-    await button.and(this.page.locator(':enabled')).waitFor()
+    await this.control(name, this.action).and(this.page.locator(':enabled')).waitFor()
     await this.audit()
-    await button.click()
+    await this.confirm(name)
+  }
+
+  /** Submits the open action and waits until it has succeeded. @throws with the failure that it shows */
+  async confirm (name: string): Promise<void> {
+    const failure = await this.#send(name)
+    if (failure !== undefined) throw new Error(failure)
+  }
+
+  /** Submits the open action, which must say that something has changed. Returns the dialog's new text. */
+  async confirmChanged (name: string): Promise<string> {
+    const failure = await this.#send(name)
+    if (!failure?.includes('has changed meanwhile')) {
+      throw new Error(`it did not ask again: ${failure ?? 'it succeeded'}`)
+    }
+    await this.previewed()
+    return await this.action.innerText()
+  }
+
+  async #send (name: string): Promise<string | undefined> {
+    await this.control(name, this.action).click()
     const failure = this.action.locator('footer [role=alert]')
     await failure.or(this.page.locator('body:not(:has(dialog form))')).waitFor()
-    if (await failure.isVisible()) throw new Error(await failure.innerText())
+    return await failure.isVisible() ? await failure.innerText() : undefined
   }
 
   /** Runs axe-core on what is shown now. */

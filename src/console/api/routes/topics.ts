@@ -1,6 +1,4 @@
 /** The routes for topics and their settings. */
-import { systemClock } from '../../../base/clock.ts'
-import { momentAsText, momentInNumber } from '../../../base/text/moment.ts'
 import { creationOf, untilLed } from '../../../client/admin/admin.ts'
 import { fewestReplicas } from '../../../protocol/domain/placement/risks.ts'
 import { addPartitions, deleteBelow, previewDeletion } from '../../../client/admin/topic-admin.ts'
@@ -12,12 +10,13 @@ import { pageOf } from '../paging.ts'
 import { withoutOffline } from '../../../client/admin/topic-health.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/topics.ts'
+import { requireSeen } from '../seen.ts'
 import { countMessages, sumOfCounts } from '../survey/counts.ts'
 import { allGroups, groupPositions } from '../survey/groups.ts'
 import { ageLimits, countUnread, lagsOf, lagTotals, type Logs, logsOf } from '../survey/lags.ts'
 import { logEnd, offsetsAt, sizesOf } from '../survey/partitions.ts'
 import { currentSamples } from '../survey/samples.ts'
-import { asTexts, kindsOf, settingsOf } from '../survey/settings.ts'
+import { asTexts, kindsOf, settingsOf, valuesOf } from '../survey/settings.ts'
 import { largest, requirePartitions, Survey, topicOf, total } from '../survey/survey.ts'
 
 export const topicRoutes = [
@@ -41,9 +40,9 @@ export const topicRoutes = [
     const topic = withoutOffline(await topicOf(context, params.topic))
     // Read the last stable offsets before the end offsets, so that a stable offset is never shown above the end.
     const stableEnds = await offsetsAt(survey, [topic], logEnd, 'read-committed')
-    const [{ summaries, logs, sizes, stored }, settings, ordered] = await Promise.all([
+    const [{ summaries, logs, sizes, stored }, settings = [], ordered] = await Promise.all([
       describe(survey, [topic], ageLimits.details, query.count),
-      settingsOf(survey, topic.name),
+      survey.attempt('the settings', async () => await settingsOf(context, topic.name)),
       topic.internal ? undefined : survey.attempt('the slots', async () => await orderedTopic(context.cluster, topic))
     ])
     const partitions = topic.partitions.map(({ index, leader, replicas, inSync, offline }) => ({
@@ -69,8 +68,9 @@ export const topicRoutes = [
 
   route(schemas.deleteTopic, async ({ client }, { params }) => await client.admin().deleteTopic(params.topic)),
 
-  route(schemas.alterTopic, async ({ client }, { params, body }) => {
-    await client.admin().alterTopic(params.topic, asTexts(body))
+  route(schemas.alterTopic, async (context, { params, query, body }) => {
+    await requireSeen(query.seen, async () => valuesOf(await settingsOf(context, params.topic)))
+    await context.client.admin().alterTopic(params.topic, asTexts(body))
   }),
 
   route(schemas.getTopicDefaults, async ({ client }) => ({
@@ -86,26 +86,32 @@ export const topicRoutes = [
     await addPartitions(cluster, params.topic, body.total, body.force)
   }),
 
-  route(schemas.truncateTopic, async (context, { params, body: { below, partitions, count, dryRun } }) => {
+  route(schemas.truncateTopic, async (context, { params, query, body: { below, partitions, count, dryRun } }) => {
     const { cluster } = context
-    const { offsets } = await cluster.topicWithOffsets(params.topic, topic => requirePartitions(topic, partitions))
-    if (below !== 'end' && offsets.values().every(({ end }) => below > end)) refuseTime(below)
-    const changes = Array.from(offsets, ([partition, { start, end }]) => ({
-      partition,
-      before: start,
-      after: below === 'end' ? end : Math.max(start, Math.min(end, below))
-    }))
+    const listed = Array.isArray(below) ? new Map(below.map(({ partition, offset }) => [partition, offset])) : undefined
+    if (listed && partitions) throw invalid('body.below lists the partitions already; remove body.partitions')
+    const topic = await topicOf(context, params.topic)
+    await requireSeen(query.seen, () => ({ id: topic.id }))
+    const chosen = listed ? [...listed.keys()] : partitions
+    const { offsets } = await cluster.topicWithOffsets(params.topic, topic => requirePartitions(topic, chosen))
+    const changes = Array.from(offsets, ([partition, { start, end }]) => {
+      const offset = typeof below === 'number' ? below : listed?.get(partition) ?? end
+      if (offset <= end) return { partition, before: start, after: Math.max(start, offset) }
+      throw invalid(
+        `body.below: partition ${partition} ends at offset ${end}, before ${offset}; choose other partitions or a ` +
+          'lower offset, or delete all messages'
+      )
+    })
     if (count) {
-      const topic = await topicOf(context, params.topic)
       const ranges = changes.map(({ partition, before, after }) => (
-        { topic, partition, start: before, end: after, owner: `below ${below}` }
+        { topic, partition, start: before, end: after, owner: `below ${typeof below === 'number' ? below : 'end'}` }
       ))
       const counts = await countMessages(new Survey(context), ranges)
       for (const [index, deleted] of counts.entries()) Object.assign(changes[index]!, { deleted })
     }
-    if (dryRun) return { executed: false, changes, warning: await previewDeletion(cluster, params.topic) }
+    if (dryRun) return { executed: false, id: topic.id, changes, warning: await previewDeletion(cluster, params.topic) }
     await deleteBelow(cluster, params.topic, new Map(changes.map(({ partition, after }) => [partition, after])))
-    return { executed: true, changes }
+    return { executed: true, id: topic.id, changes }
   }),
 
   route(schemas.releaseSlots, async ({ client }, { params, body }) => {
@@ -117,19 +123,6 @@ export const topicRoutes = [
     return (await placedGroups(context.cluster, topic, [messageGroup]))[0]!
   })
 ]
-
-/** Refuses a number that reads as a past date or a recent time. No program chooses one to mean all messages. */
-function refuseTime (below: number): void {
-  const ms = momentInNumber(below) ?? NaN
-  const ageMs = systemClock.wallMs() - ms
-  // A time that has only just passed means all messages too.
-  if (ageMs > 60_000 && (below < 1e9 || ageMs < 5 * 365 * 86_400_000)) {
-    throw invalid(
-      `body.below: no partition has offset ${below} yet, and a time such as ${momentAsText(ms)} is not allowed; ` +
-        'give an offset, or "end" for all messages'
-    )
-  }
-}
 
 async function describe (
   survey: Survey,

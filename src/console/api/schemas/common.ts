@@ -40,6 +40,14 @@ export const idempotencyHeader = {
   ))
 }
 
+/** The query parameter of every route that deletes or replaces something. `requireSeen` checks it. */
+export const seen = (fields: string) =>
+  v.optional(v.pipe(
+    doc(v.string(), `A JSON object with what you have read of ${fields}. If that has changed, the code is CHANGED.`),
+    v.parseJson(undefined, 'expected a JSON object'),
+    v.record(v.string(), v.unknown(), 'expected a JSON object')
+  ))
+
 /** A number that is null if it is unknown, for example while a broker is down or without the right to read it. */
 export const known = v.nullable(v.number())
 

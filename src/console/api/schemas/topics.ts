@@ -12,6 +12,7 @@ import {
   page,
   paging,
   search,
+  seen,
   setting,
   text,
   topicName,
@@ -153,6 +154,7 @@ export const alterTopic = endpoint({
   summary: 'Change settings of a topic; null restores a default',
   right: 'AlterConfigs on the topic',
   params: ofTopic,
+  query: { seen: seen('the settings, by their names') },
   body: v.record(text(), v.nullable(settingValue))
 })
 
@@ -195,11 +197,12 @@ export const truncateTopic = endpoint({
   summary: 'Delete the oldest messages of a topic, or all',
   right: 'Delete on the topic',
   params: ofTopic,
+  query: { seen: seen("the topic's `id`") },
   body: v.strictObject({
     below: doc(
-      v.union([v.literal('end'), whole()]),
-      'The first offset to keep, or `end` to keep nothing. A number that no partition has reached is refused if it ' +
-        'reads as a past date, such as 20261231, or as a time of the last five years.'
+      v.union([v.literal('end'), whole(), v.array(v.strictObject({ partition: int32(), offset: whole() }))]),
+      'The first offset to keep, one for each listed partition, or `end` to keep nothing. An offset beyond the end ' +
+        'of a partition is refused.'
     ),
     partitions: v.optional(v.array(int32())),
     count: counting,
@@ -207,6 +210,7 @@ export const truncateTopic = endpoint({
   }),
   response: v.object({
     executed: v.boolean(),
+    id: doc(v.string(), "The topic's id."),
     changes: v.array(
       v.object({
         partition: v.number(),

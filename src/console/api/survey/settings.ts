@@ -4,6 +4,7 @@ import type { Cluster, TopicInfo } from '../../../client/cluster/cluster.ts'
 import { checkTopic } from '../../../client/errors/broker-error.ts'
 import { groupSettingDefinitions } from '../../../protocol/domain/group-settings.ts'
 import { describeConfigs } from '../../../protocol/apis/describe-configs.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { chunksOf } from '../paging.ts'
 import type { Setting } from '../schemas/common.ts'
 import type { TopicSummary } from '../schemas/topics.ts'
@@ -34,16 +35,14 @@ export async function kindsOf (
   return kinds
 }
 
-export async function settingsOf (survey: Survey, topic: string): Promise<Setting[]> {
-  const configs = await survey.attempt('the settings', async () => {
-    const { results: [result] } = await survey.context.request(describeConfigs, 4, {
-      resources: [{ resourceType: topicResource, resourceName: topic, configurationKeys: null }],
-      includeSynonyms: true,
-      includeDocumentation: true
-    })
-    checkTopic(topic, result!.errorCode, result!.errorMessage, 'DescribeConfigs')
-    return result!.configs
-  }) ?? []
+export async function settingsOf (context: RouteContext, topic: string): Promise<Setting[]> {
+  const { results } = await context.request(describeConfigs, 4, {
+    resources: [{ resourceType: topicResource, resourceName: topic, configurationKeys: null }],
+    includeSynonyms: true,
+    includeDocumentation: true
+  })
+  const { errorCode, errorMessage, configs } = results[0]!
+  checkTopic(topic, errorCode, errorMessage, 'DescribeConfigs')
   return configs.map(({ name, value, configSource, synonyms, documentation }) => ({
     name,
     value,
@@ -62,6 +61,9 @@ export async function settingsOfGroup (cluster: Cluster, group: string): Promise
     return { name, value, source: isDefault ? 'default' : 'group', default: defaultValue, description: doc }
   })
 }
+
+export const valuesOf = (settings: ReadonlyArray<Pick<Setting, 'name' | 'value'>>): Record<string, string | null> =>
+  Object.fromEntries(settings.map(({ name, value }) => [name, value]))
 
 export function asTexts<Value> (
   settings: Readonly<Record<string, Value>>

@@ -1,6 +1,9 @@
 /**
  * The dialog for an administrative action. It shows a form, a warning if the user lacks the needed permission, a
  * preview of the effect, and the equivalent curl command.
+ *
+ * What it shows stays steady, and the request carries it. If the broker refuses that as CHANGED, the dialog loads its
+ * data anew and asks again.
  */
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
@@ -8,6 +11,7 @@ import { api, type QueryFor } from '../state/api.ts'
 import { useMe } from '../state/me.ts'
 import { actionsDone, refreshAll, usePolled } from '../state/polling.ts'
 import { Problem, send } from '../state/request.ts'
+import { type Reload, usePreview } from '../state/shown.ts'
 import type { Call } from '../text/command.ts'
 import { sentence } from '../text/format.ts'
 import { Button, type ButtonProps, Notice } from './basics.tsx'
@@ -44,10 +48,13 @@ interface ActionProps<Result, Preview> {
   readonly needs?: Right
   /** A name that the user must type, before an action that loses data for good. */
   readonly confirm?: string
-  readonly call: (values: Values) => Call<Result>
+  /** `edited` has the names of the fields that the user has touched. An edit sends only those. */
+  readonly call: (values: Values, preview: NoInfer<Preview>, edited: ReadonlySet<string>) => Call<Result>
+  /** From `useShown`, if the dialog shows data that it was opened with. */
+  readonly reload?: Reload
   /** Builds a read-only request that previews the effect. The user can submit only once its response is shown. */
   readonly preview?: (values: Values) => Call<Preview>
-  readonly showPreview?: (preview: Preview) => ComponentChildren
+  readonly showPreview?: (preview: Preview, values: Values) => ComponentChildren
   readonly done: (result: Result, values: Values) => string
   readonly warning?: (result: Result) => string | undefined
   /** Returns the URL of the page to open after the action has succeeded. */
@@ -64,6 +71,9 @@ export function Action<Result, Preview> (props: ActionProps<Result, Preview>): V
   const [problem, setProblem] = useState<Problem>()
   const [isSending, setSending] = useState(false)
   const [showsCommand, setShowsCommand] = useState(false)
+  const [isGone, setGone] = useState(false)
+  const [failures, setFailures] = useState(0)
+  const edited = useRef(new Set<string>()).current
 
   const read = (): void => {
     const next = {
@@ -74,11 +84,15 @@ export function Action<Result, Preview> (props: ActionProps<Result, Preview>): V
   }
   // Read the form again after every render, because a render can add or remove fields.
   useLayoutEffect(read)
+  const edit = ({ target }: Event): void => {
+    edited.add((target as HTMLInputElement).name)
+    read()
+  }
 
   const wanted = isValid ? props.preview?.(values) : undefined
   const settled = useSettled(wanted)
-  const preview = usePolled(settled, { isBackground: true })
-  const isPreviewed = props.preview === undefined || !isValid || (settled !== undefined && preview.data !== undefined)
+  const preview = usePreview(settled, failures)
+  const isPreviewed = props.preview === undefined || !isValid || preview.data !== undefined
 
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault()
@@ -88,7 +102,7 @@ export function Action<Result, Preview> (props: ActionProps<Result, Preview>): V
     setProblem(undefined)
     try {
       let warning: string | undefined
-      const result = await send(props.call(sent), undefined, text => {
+      const result = await send(props.call(sent, preview.data!, edited), undefined, text => {
         warning = text
       })
       warning ??= props.warning?.(result)
@@ -102,6 +116,9 @@ export function Action<Result, Preview> (props: ActionProps<Result, Preview>): V
       actionsDone.set(actionsDone.value + 1)
     } catch (error) {
       if (form.current === null) announce(`${props.title}: ${Problem.from(error).message}`, 'bad')
+      // If the reload fails too, the old data stays, and the next request is checked against it again.
+      setGone(await props.reload?.().catch(() => true) === false)
+      setFailures(failures + 1)
       setProblem(Problem.from(error))
     }
     setSending(false)
@@ -110,34 +127,45 @@ export function Action<Result, Preview> (props: ActionProps<Result, Preview>): V
   }
 
   return <Dialog title={props.title} kind={props.preview && 'wide'}>
-    <form ref={form} onInput={read} onChange={read} onSubmit={submit}>
+    <form ref={form} onInput={edit} onChange={edit} onSubmit={submit}>
       <div class='body'>
         {props.needs && <MissingRight right={props.needs} />}
         {typeof children === 'function' ? children(values) : children}
         {wanted && <section class='part' aria-label='Preview'>
           <h3>Preview</h3>
-          <Loaded from={preview}>{data => props.showPreview!(data)}</Loaded>
+          <Loaded from={preview}>{data => props.showPreview!(data, values)}</Loaded>
         </section>}
         {confirm !== undefined &&
           <Input name='confirm' label='Type the name to confirm' placeholder={confirm} required />}
         <details onToggle={event => setShowsCommand(event.currentTarget.open)}>
           <summary>As a curl command</summary>
           {showsCommand &&
-            (isValid ? <Command call={props.call(values)} /> : <p class='muted'>Fill in the form first.</p>)}
+            (isValid && isPreviewed
+              ? <Command call={props.call(values, preview.data!, edited)} />
+              : <p class='muted'>Fill in the form first.</p>)}
         </details>
       </div>
       <footer>
-        {problem && <Failure problem={problem} />}
+        {problem && <Refused problem={problem} isGone={isGone} />}
         <Button onClick={closeDialog}>Back</Button>
         <button
           type='submit'
           class={`button ${props.isDestructive ? 'danger' : 'primary'}`}
-          disabled={isSending || !isPreviewed || values.confirm !== confirm}>
+          // The second click of a double click must not confirm what the first one has brought up.
+          onClick={event => event.detail > 1 && event.preventDefault()}
+          disabled={isSending || isGone || !isPreviewed || values.confirm !== confirm}>
           {props.submit}
         </button>
       </footer>
     </form>
   </Dialog>
+}
+
+function Refused ({ problem, isGone }: { problem: Problem, isGone: boolean }): VNode {
+  if (problem.code !== 'CHANGED') return <Failure problem={problem} />
+  return <Notice tone='bad' title='This has changed meanwhile, so nothing was done.'>
+    {isGone ? 'It no longer exists.' : <>{problem.message}. Check the dialog, and confirm again.</>}
+  </Notice>
 }
 
 /** A warning stays until the user closes it, because a toast would vanish before it is read. */

@@ -56,6 +56,11 @@ export function api<Route extends keyof Routes> (
   return { method, path, query, body }
 }
 
+/** The query of a request that must change nothing unless these facts, which a dialog shows, still hold. */
+export const seen = (facts: Readonly<Record<string, unknown>>): { seen: string } => ({
+  seen: JSON.stringify(facts, (_name, value: unknown) => value ?? null)
+})
+
 /** Returns the address of a screen. @example link('topics', name, 'settings') */
 export function link (...segments: ReadonlyArray<string | number>): string {
   return [root, 'ui', ...segments.map(segment => segmentOf(String(segment)))].join('/')

@@ -12,6 +12,7 @@ export const signInUrl = new Store<string | undefined>(undefined)
 interface ProblemBody {
   readonly title?: string
   readonly detail?: string
+  readonly code?: string
   readonly logins?: readonly string[]
   readonly signIn?: string
 }
@@ -19,10 +20,12 @@ interface ProblemBody {
 export class Problem extends Error {
   /** The HTTP status, or 0 if no response arrived. */
   readonly status: number
+  readonly code: string | undefined
 
-  constructor (status: number, message: string) {
+  constructor (status: number, message: string, code?: string) {
     super(message)
     this.status = status
+    this.code = code
   }
 
   static from (error: unknown): Problem {
@@ -68,11 +71,11 @@ export async function send<Result> (
   if (warning !== null) onWarning?.(warning)
   if (response.ok && (body !== undefined || text === '')) return body as Result
   // The body may not be the broker's JSON error, because a proxy in front of the broker may have responded.
-  const { title, detail, logins, signIn } = (body ?? {}) as ProblemBody
+  const { title, detail, code, logins, signIn } = (body ?? {}) as ProblemBody
   if (logins !== undefined) signInUrl.set(signIn)
   if (response.status === 401) loginsOffered.set(logins ?? loginsOffered.value ?? ['password'])
   const foreign = `The response (status ${response.status}) is not RingMQ's. Check the proxy in front of it.`
-  throw new Problem(response.status, detail ?? title ?? foreign)
+  throw new Problem(response.status, detail ?? title ?? foreign, code)
 }
 
 function parsed (text: string): unknown {

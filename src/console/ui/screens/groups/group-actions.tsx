@@ -39,7 +39,7 @@ export function ResetOffsets ({ group: { name, type, topics } }: { group: GroupD
     submit='Reset'
     isDestructive
     needs={onGroup('Read', name)}
-    call={call}
+    call={values => call(values)}
     preview={values => call(values, true)}
     showPreview={reset => <Changes reset={reset} isShared={type === 'share'} />}
     done={({ changes }) => `Reset ${plural(changes.length, 'partition')}.`}>

@@ -165,7 +165,7 @@ export function RetryAll ({ tube }: { tube: string }): VNode {
     title={`Retry all failed jobs of ${tube}`}
     submit='Retry'
     needs={onTube('Alter', tube)}
-    call={call}
+    call={values => call(values)}
     preview={values => call(values, true)}
     showPreview={({ count }) =>
       <p>

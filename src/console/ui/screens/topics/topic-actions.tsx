@@ -8,7 +8,8 @@ import { Checkbox, Input, numberOf, Row, Select, TextArea, type Values } from '.
 import { SettingField } from '../../components/settings.tsx'
 import { Count, countColumn, totalOf } from '../../components/message-count.tsx'
 import { numberColumn, Table } from '../../components/table.tsx'
-import { api, link } from '../../state/api.ts'
+import { api, link, seen } from '../../state/api.ts'
+import { useShown } from '../../state/shown.ts'
 import { bytes, count, messages, plural } from '../../text/format.ts'
 import { pairsOf } from '../../text/pairs.ts'
 
@@ -96,24 +97,28 @@ export function DeleteTopic ({ topic }: { topic: TopicDetails }): VNode {
 }
 
 export function Truncate ({ topic }: { topic: string }): VNode {
-  const call = ({ below, partition }: Values, dryRun?: true) =>
-    api('POST /topics/:topic/truncate', {
-      topic,
-      body: {
-        below: numberOf(below) ?? 'end',
-        partitions: partition === undefined ? undefined : [Number(partition)],
-        count: true,
-        dryRun
-      }
-    })
   return <Action
     title={`Delete messages of ${topic}`}
     submit='Delete messages'
     isDestructive
     confirm={topic}
     needs={onTopic('Delete', topic)}
-    call={call}
-    preview={values => call(values, true)}
+    preview={({ below, partition }) =>
+      api('POST /topics/:topic/truncate', {
+        topic,
+        body: {
+          below: numberOf(below) ?? 'end',
+          partitions: partition === undefined ? undefined : [Number(partition)],
+          count: true,
+          dryRun: true
+        }
+      })}
+    call={(_values, { id, changes }) =>
+      api('POST /topics/:topic/truncate', {
+        topic,
+        query: seen({ id }),
+        body: { below: changes.map(({ partition, after }) => ({ partition, offset: after })), count: true }
+      })}
     showPreview={({ changes }) =>
       <Table<(typeof changes)[number]>
         label='Messages to delete'
@@ -180,12 +185,23 @@ export function ReleaseSlots ({ topic }: { topic: string }): VNode {
   </Action>
 }
 
-export function EditSetting ({ topic, setting }: { topic: string, setting: Setting }): VNode {
+export function EditSetting ({ topic, setting: opened }: { topic: string, setting: Setting }): VNode {
+  const [setting, reload] = useShown(
+    opened,
+    api('GET /topics/:topic', { topic }),
+    ({ settings }) => settings.find(({ name }) => name === opened.name)
+  )
   return <Action
     title={`Change ${setting.name}`}
     submit='Save'
     needs={onTopic('AlterConfigs', topic)}
-    call={({ value }) => api('PATCH /topics/:topic/settings', { topic, body: { [setting.name]: value ?? null } })}
+    reload={reload}
+    call={({ value }) =>
+      api('PATCH /topics/:topic/settings', {
+        topic,
+        query: seen({ [setting.name]: setting.value }),
+        body: { [setting.name]: value ?? null }
+      })}
     done={() => `Changed ${setting.name}.`}>
     <SettingField setting={setting} />
   </Action>
@@ -204,7 +220,7 @@ export function MovePartition (
     title={`Move partition ${partition} of ${topic}`}
     submit='Move'
     needs={onCluster('Alter')}
-    call={call}
+    call={values => call(values)}
     preview={values => call(values, true)}
     showPreview={({ moves: [move] }) =>
       move === undefined
