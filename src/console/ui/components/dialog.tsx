@@ -7,6 +7,7 @@ import { useId, useLayoutEffect, useRef } from 'preact/hooks'
 import { useAddress } from '../state/address.ts'
 import { Store, useStore } from '../state/store.ts'
 import { Button, type Parent, type Tone } from './basics.tsx'
+import { Outage } from './freshness.tsx'
 import { Icon } from './icon.tsx'
 
 const current = new Store<VNode | undefined>(undefined)
@@ -92,7 +93,10 @@ export function Drawer (
 ): VNode {
   const { change } = useAddress()
   return <Dialog kind='drawer' title={title} onClose={() => change({ [parameter]: undefined })}>
-    <div class='body'>{children}</div>
+    <div class='body'>
+      <Outage />
+      {children}
+    </div>
     {footer && <footer>{footer}</footer>}
   </Dialog>
 }

@@ -1,6 +1,6 @@
 /** Form fields. The browser holds their values, so a refresh of the page's data never disturbs typing. */
 import type { ComponentChildren, InputHTMLAttributes, VNode } from 'preact'
-import { useId, useState } from 'preact/hooks'
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { useAddress } from '../state/address.ts'
 import type { Parent } from './basics.tsx'
 
@@ -98,15 +98,45 @@ export function Row ({ children }: Parent): VNode {
   return <div class='fields'>{children}</div>
 }
 
-/** A form that writes its values into the query of the page's URL. `onSubmit` runs even if they are unchanged. */
-export function AddressForm ({ onSubmit, children }: Parent & { onSubmit?: () => void }): VNode {
-  const { replace } = useAddress()
+/**
+ * A form whose state is the query of the page's URL. It writes its values there, without the spaces that come with
+ * pasted text, and takes its `initial` values again when a link or the browser's history changes the URL.
+ *
+ * @param isFilter  applies a field as soon as the user leaves it, so that no other control acts on an older list
+ * @param onSubmit  runs even if the values are unchanged
+ */
+export function AddressForm (
+  { isFilter, onSubmit, children }: Parent & { isFilter?: boolean, onSubmit?: () => void }
+): VNode {
+  const { query, change, replace } = useAddress()
+  const form = useRef<HTMLFormElement>(null)
+  const [resets, setResets] = useState(0)
+  /** An empty field is undefined, which removes its parameter. */
+  const read = (): Values => {
+    const values = valuesOf(form.current!)
+    const fields = [...form.current!.querySelectorAll<HTMLInputElement>('input, select')]
+    return Object.fromEntries(fields.map(({ name }) => [name, values[name]?.trim() || undefined]))
+  }
+  const differs = (): boolean => Object.entries(read()).some(([name, value]) => value !== (query[name] || undefined))
+  useLayoutEffect(() => {
+    if (differs()) setResets(resets + 1)
+  }, [query])
+  const apply = (): void => {
+    if (isFilter && form.current?.checkValidity() && differs()) change({ ...read(), cursor: undefined })
+  }
   const submit = (event: SubmitEvent): void => {
     event.preventDefault()
-    replace(valuesOf(event.target as HTMLFormElement, event.submitter))
+    const button = event.submitter as HTMLButtonElement | null
+    replace({ ...read(), ...button?.name ? { [button.name]: button.value } : {} })
     onSubmit?.()
   }
-  return <form class='search' onSubmit={submit}>{children}</form>
+  // If the press on a button applied a field, the new list could move the button away before the click.
+  const keepFocus = (event: Event): void => {
+    if ((event.target as Element).closest('button') !== null) event.preventDefault()
+  }
+  return <form key={resets} ref={form} class='search' onMouseDown={keepFocus} onChange={apply} onSubmit={submit}>
+    {children}
+  </form>
 }
 
 /** Converts the value of a `datetime-local` field, which is in the browser's time zone, to an ISO time in UTC. */

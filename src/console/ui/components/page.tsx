@@ -1,16 +1,16 @@
-/** The parts that all screens share: heading, tabs, live-data indicator, curl commands, loading and error states. */
+/** The parts that all screens share: heading, tabs, curl commands, loading and error states. */
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
 import type { Finding, Gap } from '../../api/schemas/common.ts'
-import { isSelecting, type Polled, polls, refreshAll, refreshMs } from '../state/polling.ts'
+import { type Polled, polls } from '../state/polling.ts'
 import type { Problem } from '../state/request.ts'
-import { useStore } from '../state/store.ts'
 import { type Call, urlOf } from '../text/command.ts'
-import { dateTime, duration, sentence } from '../text/format.ts'
+import { sentence } from '../text/format.ts'
 import { visible } from '../text/visible.ts'
 import { Button, Empty, Notice, type Parent } from './basics.tsx'
 import { Command } from './code.tsx'
 import { Dialog, openDialog } from './dialog.tsx'
+import { Freshness, Outage } from './freshness.tsx'
 import { root } from '../text/root.ts'
 
 interface PageProps extends Parent {
@@ -107,29 +107,6 @@ export function Findings ({ title, findings }: { title: string, findings: readon
 
 export function Failure ({ problem }: { problem: Problem }): VNode {
   return <Notice tone='bad' title={problem.status === 403 ? 'Refused.' : 'Failed.'}>{sentence(problem.message)}</Notice>
-}
-
-const isStale = ({ data, problem }: Polled<unknown>): boolean => data !== undefined && problem !== undefined
-
-function Freshness (): VNode {
-  const hasStale = useStore(polls).some(poll => isStale(poll.state.value))
-  const isPaused = useStore(isSelecting)
-  if (hasStale) return <span class='freshness bad'>Stale</span>
-  if (isPaused) return <span class='freshness warning' title='Refreshing pauses while text is selected'>Paused</span>
-  return <span class='freshness good' title={`Refreshes every ${duration(refreshMs)}`}>Live</span>
-}
-
-/** Warns that the screen's data is old because a refresh failed. It ignores background polls and first loads. */
-function Outage (): VNode | null {
-  const [stale] = useStore(polls).filter(poll => !poll.options.isBackground).map(poll => poll.state.value)
-    .filter(isStale).sort((a, b) => a.loadedMs! - b.loadedMs!)
-  if (stale === undefined) return null
-  return <Notice
-    tone='bad'
-    title={`This is stale data from ${dateTime(stale.loadedMs)}.`}
-    action={<Button onClick={refreshAll}>Retry</Button>}>
-    {stale.problem!.message}
-  </Notice>
 }
 
 /** The current view's one-off requests, such as a search. They are tracked to be shown as curl commands. */

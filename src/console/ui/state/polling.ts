@@ -28,15 +28,23 @@ const pagesMax = 20
 /** A longer list is cut after its first page, because the broker collects the whole list again for each page. */
 const wholeItemsMax = 5000
 
-/** The active polls. The page uses them for its Live/Stale indicator and to show the view as curl commands. */
-export const polls = new Store<ReadonlyArray<Poll<unknown>>>([])
+/** A source of what the page shows: a poll, or a view that loads its own data. */
+interface Source {
+  readonly state: { readonly value: Polled<unknown> }
+  readonly call: Call
+  readonly options: PollOptions
+  refresh(): unknown
+}
+
+/** The page uses these to say how fresh it is, and to show the view as curl commands. */
+export const polls = new Store<readonly Source[]>([])
 
 interface PollOptions {
   /** True if the poll loads something other than the screen's main data. The view's curl commands leave it out. */
   readonly isBackground?: boolean
   /** Whether the response is a paginated list, whose pages are all fetched and joined. */
   readonly isWholeList?: boolean
-  /** The response never changes, so the poll ends with its first success. */
+  /** The poll ends with its first success. Unless it is in the background, the page then says when that was. */
   readonly isConstant?: boolean
 }
 
@@ -119,14 +127,28 @@ export function usePolled<Data> (call: Call<Data> | undefined, options: PollOpti
   const poll = useMemo(() => call && new Poll(call, options), [JSON.stringify(call)])
   useLayoutEffect(() => {
     if (poll === undefined) return
-    polls.set([...polls.value, poll as Poll<unknown>])
+    const remove = add(poll)
     poll.refresh()
     return () => {
       poll.stop()
-      polls.set(polls.value.filter(other => other !== poll))
+      remove()
     }
   }, [poll])
   return useStore<Polled<Data>>(poll?.state ?? nothing)
+}
+
+/** Lets the page report on a view that loads its own data, such as a search or a stream, as it does on a poll. */
+export function useSource (call: Call, value: Polled<unknown>, options: PollOptions = {}): void {
+  useLayoutEffect(
+    () => add({ call, state: { value }, options, refresh () {} }),
+    [JSON.stringify(call), value.loadedMs, value.problem]
+  )
+}
+
+/** Returns the function that removes it. */
+function add (source: Source): () => void {
+  polls.set([...polls.value, source])
+  return () => polls.set(polls.value.filter(other => other !== source))
 }
 
 /** Polls all pages of a list. */
@@ -147,6 +169,9 @@ export function refreshAll (): void {
 export const isSelecting = new Store(false)
 
 export function watchDocument (): void {
-  document.addEventListener('selectionchange', () => isSelecting.set(getSelection()?.isCollapsed === false))
+  const check = (): void => isSelecting.set(getSelection()?.isCollapsed === false && String(getSelection()) !== '')
+  document.addEventListener('selectionchange', check)
+  // No event reports that the selected text has left the page, as it does when a drawer closes.
+  new MutationObserver(() => isSelecting.value && check()).observe(document.body, { childList: true, subtree: true })
   document.addEventListener('visibilitychange', () => document.hidden || refreshAll())
 }

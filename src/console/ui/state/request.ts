@@ -28,6 +28,11 @@ export class Problem extends Error {
     this.code = code
   }
 
+  /** Whether the same request may succeed later. */
+  get isOutage (): boolean {
+    return this.status === 0 || this.status === 429 || this.status >= 500
+  }
+
   static from (error: unknown): Problem {
     return error instanceof Problem ? error : new Problem(0, error instanceof Error ? error.message : String(error))
   }

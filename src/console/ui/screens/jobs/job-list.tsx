@@ -53,7 +53,7 @@ export function Jobs ({ tube, countOf }: { tube: string, countOf: CountOf }): VN
   const countOn = (tab: keyof typeof tabs): Known => tab === 'all' ? sum(unfinished, countIn) : countIn(tab)
   const choose = (state: string): void => change({ state, cursor: undefined })
   return <Card>
-    <AddressForm onSubmit={() => setTimeout(refreshAll)}>
+    <AddressForm isFilter onSubmit={() => setTimeout(refreshAll)}>
       <input type='hidden' name='state' value={state ?? ''} />
       <Row>
         <Input name='text' label='Contains' initial={text} placeholder='Text in the body or last error' />

@@ -32,7 +32,7 @@ export function Messages ({ topic }: { topic: TopicDetails }): VNode {
   const [isOpenAtFirst] = useState(rareFields.some(name => name in query))
   const isLive = query.live !== undefined
   return <Card>
-    <AddressForm onSubmit={() => setSubmits(submits + 1)}>
+    <AddressForm isFilter onSubmit={() => setSubmits(submits + 1)}>
       <Row>
         <Input
           name='text'
