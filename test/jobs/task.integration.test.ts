@@ -462,7 +462,7 @@ t.test('crashes have a budget of their own', async t => {
   const clock = new VirtualClock()
   const queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()
   await queue.putBatch([{ topic: 'a', body: '"poison"' }, { topic: 'a', body: '"failing"' }])
-  for (const count of [2, 2, 1]) await crash(queue, clock, 'a', count)
+  for (const count of [2, 2, 1, 1, 1, 1, 1, 1]) await crash(queue, clock, 'a', count)
   const runs: string[] = []
   const errors: string[] = []
   const handler = (value: string): void => {

@@ -32,6 +32,7 @@ export type RingMQErrorCode =
   'TABLE_STALE' |
   'NOT_STARTED' |
   'NOT_FOUND' |
+  'JOB_RUNNING' |
   'NOT_RESERVED' |
   'CANCELLED' |
   'TOO_MANY_ATTEMPTS' |
@@ -95,6 +96,7 @@ export type RingMQErrorCode =
  * | `TABLE_STALE` | the table reloads, because it was behind for longer than `delete.retention.ms` |
  * | `NOT_STARTED` | `queue.start()` was not called |
  * | `NOT_FOUND` | the job or schedule does not exist, or is in a different state |
+ * | `JOB_RUNNING` | `task.delete` has not removed the job, because it is running or has just ended |
  * | `NOT_RESERVED` | the job's time to run (TTR) expired, so another worker may have it; or it was cancelled |
  * | `CANCELLED` | the job of a running handler was cancelled; this is the reason of its signal |
  * | `TOO_MANY_ATTEMPTS` | a job was started repeatedly, but never finished or failed |

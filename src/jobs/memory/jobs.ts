@@ -268,7 +268,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   content ({ record: { state, rank, body, extras = noExtras } }: MemoryNode): Partial<StoredStatus> {
     if (!isFinished(state)) {
       const { progress } = extras
-      return progress === undefined || rank <= this.#clock.monotonicMs() ? {} : { progress: Buffer.from(progress) }
+      return !progress?.length || rank <= this.#clock.monotonicMs() ? {} : { progress: Buffer.from(progress) }
     }
     return extras.isResultDropped ? { isResultDropped: true } : body.length === 0 ? {} : { result: Buffer.from(body) }
   }

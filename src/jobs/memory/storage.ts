@@ -73,6 +73,8 @@ const due: Move = { to: 'ready', delayMs: 0 }
 export class MemoryStorage implements JobStorage {
   readonly isShared = false
   /** @internal */
+  readonly marksStarts = true
+  /** @internal */
   readonly hasKeyLimits = true
   readonly #clock: Clock
   readonly #jobs: MemoryJobs
@@ -346,7 +348,8 @@ export class MemoryStorage implements JobStorage {
 
   #expire (record: JobRecord): void {
     record.crashes++
-    this.#settle(record, expiredOutcome(record.attempts, this.#limitedOf(record.topic.name).limits))
+    const hadProgress = record.extras?.progress !== undefined
+    this.#settle(record, expiredOutcome(record.attempts, hadProgress, this.#limitedOf(record.topic.name).limits))
   }
 
   #waitMs (topic: MemoryTopic, now: number): number {

@@ -131,6 +131,6 @@ function statusOf (row: Row, state: StatusState): StoredChild {
     ...Buffer.isBuffer(result) && { result },
     ...Number(row['is_dropped']) === 1 && { isResultDropped: true },
     ...Buffer.isBuffer(error) && { error: String(error) },
-    ...Buffer.isBuffer(progress) && { progress }
+    ...Buffer.isBuffer(progress) && progress.length > 0 && { progress }
   }
 }

@@ -85,6 +85,8 @@ const idOf = ({ id }: JobKey): number => Number(id) || 0
  */
 export class MySQLStorage implements JobStorage {
   readonly isShared = true
+  /** @internal */
+  readonly marksStarts = true
   readonly #database: MySQLDatabase
   readonly #tables: MySQLTables
   readonly #receipts: MySQLReceipts

@@ -7,7 +7,8 @@ import { readyKey } from './places.ts'
 import type { MySQLResults } from './results.ts'
 import type { MySQLSchedules } from './schedules.ts'
 import { type MySQLTables, now } from './tables.ts'
-import { expiredText, sweepJobsMax } from '../storage/storage.ts'
+import { stallErrors } from '../../protocol/domain/job-stalls.ts'
+import { sweepJobsMax } from '../storage/storage.ts'
 
 const isTimed = "state IN ('delayed', 'reserved')"
 const isDue = `${isTimed} AND sort_key <= ${now}`
@@ -18,7 +19,8 @@ const tidyPauseMs = 10_000
 /** A clock that is set back by less than this is not detected, so jobs may be late by up to this much. */
 const clockStepMs = 10_000
 const clampJobsMax = 10_000
-const expiredHex = `X'${Buffer.from(expiredText).toString('hex')}'`
+const hexOf = (text: string): string => `X'${Buffer.from(text).toString('hex')}'`
+const stallError = `IF(progress IS NULL, ${hexOf(stallErrors.expired)}, ${hexOf(stallErrors.started)})`
 
 /**
  * `now` is the database's current time. `clock` is a time saved earlier, and comparing the two reveals clock jumps.
@@ -149,7 +151,7 @@ export class MySQLSweeps {
     const onExpiry = (column: string, value: string): string =>
       `${column} = IF(state = 'reserved', ${value}, ${column})`
     const sql = `UPDATE ${tables.jobs} FORCE INDEX (PRIMARY) SET
-      ${onExpiry('crashes', 'crashes + 1')}, progress = NULL, ${onExpiry('last_error', expiredHex)},
+      ${onExpiry('crashes', 'crashes + 1')}, ${onExpiry('last_error', stallError)}, progress = NULL,
       ${onExpiry('stack', 'NULL')}, ${onExpiry('stack_bytes', 'NULL')},
       token = IF(state = 'reserved' OR debounce_key IS NULL, NULL, token), state = 'ready', sort_key = ${readyKey}
       WHERE id IN (?) AND ${isDue} AND ${condition}`

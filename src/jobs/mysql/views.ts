@@ -172,7 +172,8 @@ function seenJob (row: Row, isFailed: boolean): JobInfo {
     remainingMs,
     ...isFailed && { isFailed },
     ...state === 'delayed' && { dueMs: timeMs },
-    ...remainingMs > 0 && Buffer.isBuffer(row['progress']) && { progress: row['progress'] },
+    ...remainingMs > 0 && Buffer.isBuffer(row['progress']) && row['progress'].length > 0 &&
+      { progress: row['progress'] },
     ...stack !== undefined && { stack }
   }
 }

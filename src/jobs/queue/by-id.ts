@@ -103,7 +103,7 @@ export async function deleteUnlessRunning (core: QueueCore, id: number, name: st
   if (job === undefined) throw noJob(name)
   if (!isUnfinished(job)) return await forget(core, job)
   if (await move(core, job, deleted)) return
-  throw new RingMQError('NOT_FOUND', `job ${id} is running or has just ended; to abort a running job, call task.cancel`)
+  throw new RingMQError('JOB_RUNNING', `job ${id} is running or has just ended; to abort it, call task.cancel`)
 }
 
 async function forget (core: QueueCore, job: StoredRecord): Promise<void> {

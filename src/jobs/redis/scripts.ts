@@ -9,7 +9,8 @@ import { controlling, controlScripts } from './control.ts'
 import { finishedJobBytes, finishing, flowScripts } from './flows.ts'
 import { putting, removing, script } from './lua.ts'
 import { findingDue, scheduleScripts } from './schedule-scripts.ts'
-import { expiredText, sweepJobsMax } from '../storage/storage.ts'
+import { stallErrors } from '../../protocol/domain/job-stalls.ts'
+import { sweepJobsMax } from '../storage/storage.ts'
 
 /** The special results of the `sweep` script, which otherwise returns the milliseconds until the next deadline. */
 export const Swept = { nothingWaits: -1, schedulesAreDue: -2 } as const
@@ -269,7 +270,10 @@ end
 for _, key in ipairs(timed) do
   for _, id in ipairs(redis.call('ZRANGEBYSCORE', key, '-inf', now, 'LIMIT', 0, left)) do
     local job = load(keys, id)
-    if job.state == 'reserved' then job.crashes, job.error = job.crashes + 1, ${JSON.stringify(expiredText)} end
+    if job.state == 'reserved' then
+      job.crashes = job.crashes + 1
+      job.error = job.progress and ${JSON.stringify(stallErrors.started)} or ${JSON.stringify(stallErrors.expired)}
+    end
     if job.parent or job.debounce then finishes().makeReady(id, job) else move(keys, id, job, 'ready') end
     left = left - 1
   end

@@ -232,8 +232,10 @@ export class SQLiteJobs {
     return this.#file.all<Head>(overdue, this.nowMs, count).map(({ id }) => id)
   }
 
-  countCrash (id: number): void {
-    this.#file.run('UPDATE {jobs} SET crashes = crashes + 1 WHERE id = ?', id)
+  /** Returns whether the job has progress. */
+  countCrash (id: number): boolean {
+    const sql = 'UPDATE {jobs} SET crashes = crashes + 1 WHERE id = ? RETURNING progress IS NOT NULL AS hasProgress'
+    return this.#file.get<{ hasProgress: number }>(sql, id)!.hasProgress === 1
   }
 
   nextDeadlineMs (): number {

@@ -166,7 +166,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
         'SELECT progress FROM {jobs} WHERE id = ?',
         id
       )!
-      return progress === null || rank <= this.#jobs.nowMs ? {} : { progress: bufferOf(progress) }
+      return !progress?.length || rank <= this.#jobs.nowMs ? {} : { progress: bufferOf(progress) }
     }
     const result = this.#jobs.body(id)
     return isResultDropped === 1 ? { isResultDropped: true } : result.length === 0 ? {} : { result }

@@ -70,6 +70,8 @@ const defaultBytesMax = 16 * 1024 ** 3
 export class SQLiteStorage implements JobStorage {
   readonly isShared = true
   /** @internal */
+  readonly marksStarts = true
+  /** @internal */
   readonly hasKeyLimits = true
   readonly #bytesMax: number
   readonly #file: SQLiteFile
@@ -299,8 +301,8 @@ export class SQLiteStorage implements JobStorage {
     // Handling an earlier job of the same flow in this sweep may have cancelled this job.
     if (job === undefined || isFinished(job.state)) return
     if (job.state === 'delayed') return this.#nodes.move(job, { to: 'ready', delayMs: 0 })
-    this.#jobs.countCrash(id)
-    settle(this.#nodes, job, expiredOutcome(job.attempts, this.#limits.of(job.topic).limits))
+    const hadProgress = this.#jobs.countCrash(id)
+    settle(this.#nodes, job, expiredOutcome(job.attempts, hadProgress, this.#limits.of(job.topic).limits))
   }
 
   #hasCapacity (): boolean {

@@ -17,7 +17,8 @@ import {
 import { keyRateOf } from '../../protocol/domain/key-rate.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { limitedTopicsMax } from './bounds.ts'
-import { expiredText, type Outcome } from './storage.ts'
+import { stallErrors } from '../../protocol/domain/job-stalls.ts'
+import type { Outcome } from './storage.ts'
 import type { StoredLimits } from './storage-features.ts'
 
 export interface Lane {
@@ -203,8 +204,10 @@ function nextTopicTokenMs (limited: Limited, nowMs: number): number {
 }
 
 /** Returns the outcome of a reservation whose TTR has expired. */
-export const expiredOutcome = (attempts: number, { attemptsMax = Infinity }: StoredLimits): Outcome =>
-  attempts >= attemptsMax ? { to: 'buried', error: expiredText } : { to: 'ready', delayMs: 0, error: expiredText }
+export function expiredOutcome (attempts: number, hadProgress: boolean, limits: StoredLimits): Outcome {
+  const error = hadProgress ? stallErrors.started : stallErrors.expired
+  return attempts >= (limits.attemptsMax ?? Infinity) ? { to: 'buried', error } : { to: 'ready', delayMs: 0, error }
+}
 
 export const tooManyLimits = (): RingMQError =>
   new RingMQError('QUEUE_FULL', `${limitedTopicsMax} topics have limits already: remove some, or use keys`)

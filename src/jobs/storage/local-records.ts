@@ -58,7 +58,7 @@ export function storedRecord (job: StoredJob, details: Details, wallMs: number):
     remainingMs: state === 'delayed' || state === 'reserved' ? Math.max(0, leftMs) : 0,
     ...state === 'delayed' && { dueMs: Math.round(wallMs + leftMs) },
     ...state === 'blocked' && buriedDescendants > 0 && { isFailed: true },
-    ...progress !== undefined && leftMs > 0 && { progress: Buffer.from(progress) },
+    ...progress !== undefined && progress.length > 0 && leftMs > 0 && { progress: Buffer.from(progress) },
     ...stack !== '' && { stack }
   }
 }

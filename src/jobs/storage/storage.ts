@@ -29,7 +29,6 @@
  *
  * Objects that a storage returns omit the optional fields that do not apply, rather than setting them to undefined.
  */
-import { stallErrors } from '../../protocol/domain/job-stalls.ts'
 import type { RecordState } from '../../protocol/domain/record-states.ts'
 import type { RingMQError } from '../../client/errors/error.ts'
 import type { NewJob } from './new-job.ts'
@@ -137,6 +136,8 @@ export interface JobStorage
   readonly reservedKeys?: ReadonlyMap<number, string>
   /** Whether the storage keeps a job's own `retries` and `backOffMs`. @internal */
   readonly hasJobRetries?: boolean
+  /** Whether `extend` takes `startMark`, and the error of a stall says if the job had started. @internal */
+  readonly marksStarts?: boolean
   /**
    * Sets the function to call whenever an attempt to connect has failed, although calls still wait for the next one.
    * The queue calls it once, before `open`. The error is `UNAVAILABLE`, and names the address. @internal
@@ -202,8 +203,8 @@ export interface JobStorage
   extend(job: JobKey, token: string, progress?: Buffer): Promise<boolean>
   /**
    * Makes the jobs of these topics ready whose delay or TTR has expired, at most `sweepJobsMax` in one call. An expired
-   * TTR counts as a crash, and sets the last error to `expiredText`. The sweep also runs the due schedules of these
-   * topics, and removes expired results.
+   * TTR counts as a crash, and sets the last error to "the time to run (TTR) expired". The sweep also runs the due
+   * schedules of these topics, and removes expired results.
    *
    * @returns the milliseconds until the next sweep is needed or a rate limit admits another job: 0 to call again now,
    *   or Infinity if nothing has a deadline
@@ -232,9 +233,6 @@ export interface JobStorage
 
 /** The most overdue jobs that one `sweep` call handles. All other users of the storage must wait during that call. */
 export const sweepJobsMax = 1000
-
-/** The last error of a job whose reservation has expired. */
-export const expiredText = stallErrors.expired
 
 /** Shows a job that waits for other jobs as delayed, because programs without flows expect only four states. */
 export const seenState = (state: JobState | 'blocked'): Pick<JobInfo, 'state' | 'isBlocked'> =>

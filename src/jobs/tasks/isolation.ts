@@ -6,7 +6,7 @@
  * ```
  *  stalled   it runs as any other job
  *  suspect   it has stalled again: no other suspect runs in the process, but all other jobs do
- *  last      one more stall buries it: it runs alone
+ *  last      it runs alone, and is buried if it stalls after its start
  * ```
  *
  * A job that cannot be admitted is postponed, because a crash would count against it while it waits here. For the same

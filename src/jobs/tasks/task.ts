@@ -197,7 +197,7 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>, 
    * Removes a job of this task by its id or idempotency key, and frees that key. A kept job is forgotten with its
    * result, and one that waits is cancelled. A running job is refused: {@link cancel} aborts it.
    *
-   * @throws RingMQError  NOT_FOUND, also for a running job and for one of another topic
+   * @throws RingMQError  JOB_RUNNING; NOT_FOUND, also for a job of another topic
    */
   async delete (job: number | { readonly idempotencyKey: string }): Promise<void> {
     await this.#change(job, deleteUnlessRunning)

@@ -36,7 +36,7 @@ export const recordChecks: Record<string, (t: Test, queue: JobQueue) => Promise<
     const task = new Task<number>(queue, { topic: 'running' })
     const id = await task.put(1)
     const job = (await queue.reserve('running'))!
-    await t.rejects(task.delete(id), { code: 'NOT_FOUND', message: /task\.cancel/ })
+    await t.rejects(task.delete(id), { code: 'JOB_RUNNING', message: /task\.cancel/ })
     await queue.release(job)
     await task.delete(id)
     t.equal(await task.get(id), undefined)

@@ -3,6 +3,7 @@
 import t, { type Test } from 'tap'
 import { JobQueue, MemoryStorage, Task, type JobContext, type TaskOptions } from '../../../src/jobs/index.ts'
 import { isolation } from '../../../src/jobs/tasks/isolation.ts'
+import { stallErrors, startMark } from '../../../src/protocol/domain/job-stalls.ts'
 import { until } from '../../support/until.ts'
 import { storageKinds } from '../matrix-places.ts'
 import { VirtualClock } from '../virtual-clock.ts'
@@ -51,6 +52,26 @@ for (const kind of await storageKinds(t)) {
       t.same(stalled, running)
     }
   )
+
+  t.test(`${kind.name}: a last try counts only if it has started`, { skip: kind.skip }, async t => {
+    const storage = (await kind.open(t)).storage(60_000)
+    const queue = await new JobQueue({ storage }).start()
+    t.teardown(async () => await queue.close({ timeout: 0 }))
+    const ran: string[] = []
+    await Promise.all(['started', 'unstarted'].map(async topic => {
+      const id = await queue.put(topic, '1', { ttr: '1s' })
+      for (let stalls = 0; stalls < 2; stalls++) await queue.reserve(topic)
+      // On a slow machine, the mark may come after the time to run.
+      await until(async () => {
+        const job = (await queue.reserve(topic))!
+        return topic === 'unstarted' || await storage.extend(job, job.token, startMark)
+      })
+      t.equal((await queue.peek(id))?.progress, undefined)
+      const task = new Task(queue, { topic, crashRetries: 2, onError: () => {}, handler: () => ran.push(topic) })
+      await new Promise(resolve => task.on('completed', resolve).on('failed', resolve).start())
+    }))
+    t.strictSame(ran, ['unstarted'])
+  })
 }
 
 t.test('a first stall is an ordinary job with a crashRetries of 1 too', async t => {
@@ -127,11 +148,21 @@ t.test('a failure ends the isolation for other workers too', async t => {
   t.equal(await new Promise(resolve => start({ handler: () => resolve(isolation.closed.aborted) })), false)
 })
 
-t.test('a job is buried only after it has stalled alone, unless crashRetries is 0', async t => {
-  for (const [crashRetries, crashes, event] of [[0, 1, 'failed'], [1, 2, 'completed'], [1, 3, 'failed']] as const) {
+t.test('a job that has never started is buried only after five more stalls, unless crashRetries is 0', async t => {
+  for (const [crashRetries, crashes, event] of [[0, 1, 'failed'], [1, 7, 'completed'], [1, 8, 'failed']] as const) {
     const { start } = await open(t, 1, crashes)
     const task = start({ crashRetries, handler: () => {} })
     const { job } = await new Promise<{ job: object }>(resolve => task.on(event, resolve))
     t.has(job, { crashes, value: 1, state: event === 'failed' ? 'buried' : 'done' })
   }
+})
+
+t.test('a task marks the start of a last try, and shows no progress for it', async t => {
+  const { clock, queue, start } = await open(t, 1, 3)
+  await new Promise(resolve => start({ handler: () => new Promise(() => resolve(0)) }).on('failed', resolve))
+  t.equal((await queue.peek(1))?.progress, undefined)
+  await queue.pause('a')
+  clock.advance(60_001)
+  await queue.reserve('a', { timeout: 0 })
+  t.has(await queue.peek(1), { crashes: 4, lastError: stallErrors.started })
 })

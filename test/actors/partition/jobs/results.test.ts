@@ -6,7 +6,6 @@ import type { JobSettings } from '../../../../src/actors/partition/jobs/leader-q
 import { idleWaitMsMax } from '../../../../src/actors/partition/jobs/messages.ts'
 import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
-import { expiredText } from '../../../../src/jobs/storage/storage.ts'
 import { deletionWaitMs } from '../../../broker/clock/kit.ts'
 import { type Jobs, setUp } from './kit.ts'
 import {
@@ -249,7 +248,7 @@ t.test('an expired TTR and a lost worker are last errors, and postponing without
   const { a } = await putTree(jobs, { name: 'a', ttrMs: 100 })
   await take(jobs, 'a')
   await jobs.cluster.run(200)
-  t.same(await statuses(jobs, a), [`ready (${expiredText})`])
+  t.same(await statuses(jobs, a), [`ready (${stallErrors.expired})`])
   await jobs.call({ kind: 'abandon-jobs', tokens: [(await take(jobs, 'a')).token] })
   await jobs.call({ kind: 'abandon-jobs', tokens: [(await take(jobs, 'a')).token], postpone: true })
   const { token } = await take(jobs, 'a')

@@ -18,7 +18,13 @@ export class Progress {
   }
 
   of (slot: number): Uint8Array | undefined {
-    return this.#reports.get(slot)
+    const report = this.#reports.get(slot)
+    return report?.length === 0 ? undefined : report
+  }
+
+  /** Whether the job has any report, even the empty one that only marks its start. */
+  has (slot: number): boolean {
+    return this.#reports.has(slot)
   }
 
   /** Stores a job's progress. `report` is not copied, so it must not point into a buffer that will be reused. */
