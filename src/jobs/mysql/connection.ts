@@ -107,7 +107,8 @@ export class MySQLConnection implements Session {
     const options = { uri: url, connectTimeout: 0, flags: ['FOUND_ROWS'], multipleStatements: true }
     this.#driver = mysql2.createConnection({ ...options, ...tls })
     // Without TLS, MySQL 8 needs the password encrypted with its public key, at a user's first login after a restart.
-    // Whoever forges that key learns the password. Older drivers would warn of this setting among the options.
+    // A forged key would reveal the password, so by default only a local server is asked for it. The setting is made
+    // afterwards, because older drivers print a warning for an option that they do not know.
     const [{ config }, { searchParams }] = [this.#driver, new URL(url)]
     const hasChosen = searchParams.has('allowPublicKeyRetrieval') || searchParams.has('serverPublicKey')
     const isLocal = isLoopback(config.host.replace(/^\[|\]$/g, ''))

@@ -50,8 +50,8 @@ export class WorkerPool {
   }
 
   /**
-   * Runs the workers until they have stopped. All begin here, so that none inherits the context of whoever makes a
-   * change, which may be a handler.
+   * Runs the workers until they have stopped. Every worker is started from this method, so that a worker that a handler
+   * adds by raising the concurrency does not inherit the handler's asynchronous context.
    *
    * @param step  what a worker repeats. It gets what the worker's last step has returned, or 0, and never rejects.
    * @param keepsAlive  whether a pause keeps the process running, as waiting workers would
