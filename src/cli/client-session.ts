@@ -9,6 +9,7 @@ import { expandHome } from '../config/home-path.ts'
 import { maxInt32 } from '../config/setting.ts'
 import type { LogOutput, Logger } from '../base/logging/logger.ts'
 import { decodeText } from '../base/text/text-encoding.ts'
+import { missingUnit } from '../base/text/units.ts'
 import type { Cluster } from '../client/cluster/cluster.ts'
 import { isProperties } from './arguments.ts'
 import { CliError, describeFailure, type FailurePlace, usageError } from './failure.ts'
@@ -110,6 +111,8 @@ export async function withSession (
   if (properties.size > 1 || new Set(files.filter(path => !isProperties(path))).size > 1) {
     throw usageError("only one --config file and one file of Kafka's properties can be read; leave the others out")
   }
+  const problem = missingUnit(flags.timeout, 'setting')
+  if (problem !== undefined) throw usageError(`--timeout: ${problem}`)
   const loaded = loadConfig(flags)
   for (const warning of loaded.warnings) console.error(`ringmq: ${warning}`)
   // Imported lazily, because `ringmq broker` does not need the client.
@@ -156,7 +159,8 @@ export async function withSession (
     // A CliError would put all its causes on one line.
     if (error instanceof SeveralCauses) throw error
     const isCluster = (lasting ?? cluster).brokerCount > 1
-    const { text, code } = describeFailure(error, { ...placeOf(config), isCluster })
+    const isWriting = ['produce', 'delay send', 'schedule set'].includes(name)
+    const { text, code } = describeFailure(error, { ...placeOf(config), isCluster, isWriting })
     throw new CliError(text, code)
   } finally {
     ended.abort()

@@ -34,7 +34,7 @@ export const commandLine = (words: string, target?: TargetFlags): string =>
 /** A command that needs a broker, as the texts of brokers and of the SDK write it: in quotes, or at a clause's end. */
 const namedCommand = new RegExp(
   '\\bringmq ((?:acl|archive|backup create|backup replay|cluster|dlq|group|half|quota|schedule|security status|topic|' +
-    'transactions|user|whoami)\\b[^"`;(]*?)(?=["`;]| \\(|$)',
+    'transactions|user|whoami)\\b[^"`;(]*?)(?=["`;]| [(&]|$)',
   'g'
 )
 

@@ -67,6 +67,8 @@ export interface FailurePlace extends TargetFlags {
   readonly brokers: readonly string[]
   /** Whether the cluster is known to have several brokers. If so, others may be up although one connection failed. */
   readonly isCluster?: boolean
+  /** Whether the command sends messages to its topic. */
+  readonly isWriting?: boolean
   readonly topic: string
   readonly timeoutMs: number
 }
@@ -137,9 +139,7 @@ function profileAdvice ({ profile, defaultBrokers }: FailurePlace): string {
 }
 
 const connectionAdvice: Readonly<Record<string, string>> = {
-  ECONNREFUSED: `nothing listens there; start a broker with: ${
-    commandLine('broker')
-  }, or name another with --broker HOST:PORT`,
+  ECONNREFUSED: "nothing listens there; check the broker's address, and whether the broker runs",
   ECONNRESET: "the connection was closed; is this a broker's port?",
   ENDED: "the connection was closed; is this a broker's port?",
   GARBLED: "the response is not valid in Kafka's protocol; is this a broker's port?",
@@ -169,6 +169,11 @@ function describeConnection ({ address, code, node, advice: cause }: ConnectionE
   if (code === 'ECONNREFUSED' && profile !== undefined) {
     return `cannot reach ${brokers.join(' or ')} (${code}): nothing listens there; check the brokers of ${profile}`
   }
+  // Only there would a broker that is started without flags listen.
+  if (code === 'ECONNREFUSED' && brokers.every(broker => /^(127\.0\.0\.1|localhost):9092$/.test(broker))) {
+    return `cannot reach ${address} (${code}): nothing listens there; start a broker with: ${commandLine('broker')}, ` +
+      'or name another with --broker HOST:PORT'
+  }
   // The brokers that the user named may respond at once, and must not be blamed for the silence of another.
   if (code === 'TIMEOUT' && (place.isCluster ?? !brokers.includes(address))) {
     return `no response from ${address} within ${timeoutMs} ms; ${outage} or full, which ` +
@@ -190,10 +195,13 @@ function describeRejection (error: BrokerError, place: FailurePlace): string {
   const name = shellWord(topic, '--topic')
   const command = (words: string): string => commandLine(words, place)
   switch (error.code) {
-    case 'UNKNOWN_TOPIC_OR_PARTITION':
-      return `there is no topic ${topic}; create it with: ${command(`topic create ${name}`)}, or list the topics: ${
+    case 'UNKNOWN_TOPIC_OR_PARTITION': {
+      // A new topic would not help a command that reads, changes or deletes.
+      const creation = place.isWriting === true ? `create it with: ${command(`topic create ${name}`)}, or ` : ''
+      return `${topic === '' ? error.message : `there is no topic ${topic}`}; ${creation}list the topics: ${
         command('topic list')
       }`
+    }
     case 'TOPIC_ALREADY_EXISTS':
       return `topic ${topic} exists already; see ${command(`topic describe ${name}`)}`
     case 'INVALID_TOPIC_EXCEPTION':

@@ -24,16 +24,18 @@ const plainValue = (name: string, text: string): string =>
   })
 
 export function settingsOf ({ set = [] }: Pick<ClientFlags, 'set'>, read = plainValue): Setting[] {
-  return set.map(word => {
+  const names = new Set<string>()
+  return [...new Set(set)].map(word => {
     const [name = '', ...value] = word.split('=')
+    // A script may have lost the value, and the default of a setting such as retention.ms can delete messages.
+    if (value.length === 0) throw usageError(`--set ${word} has no value; write NAME=VALUE, or NAME= for the default`)
+    if (names.has(name)) throw usageError(`--set ${name} takes one value, but has several; give it once`)
+    names.add(name)
     return { name, value: read(name, value.join('=')) }
   })
 }
 
 export function changesOf (flags: Pick<ClientFlags, 'set'>, read = plainValue): Change[] {
-  // A script may have lost the value, and the default of a setting such as retention.ms can delete messages.
-  const bare = flags.set?.find(word => !word.includes('='))
-  if (bare !== undefined) throw usageError(`--set ${bare} has no value; write NAME=VALUE, or NAME= for the default`)
   const changes = settingsOf(flags, read).map(({ name, value }) => ({ name, value: value === '' ? null : value }))
   if (changes.length > 0) return changes
   throw usageError('no setting named; use --set NAME=VALUE, and repeat it for more')

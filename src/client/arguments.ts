@@ -1,6 +1,6 @@
 /** The argument types that the client's methods share, and their validation. */
 import { suggestion } from '../base/text/nearest.ts'
-import { parseDuration, parseSize, timeMsMin } from '../base/text/units.ts'
+import { parseDurationWithUnit, parseSize, timeMsMin } from '../base/text/units.ts'
 import { isDate, isMap, isUint8Array } from '../base/host/realms.ts'
 import { invalidArgument, RingMQError } from './errors/error.ts'
 
@@ -67,10 +67,10 @@ const parsedDurationsMax = 100
 
 /** Returns whole milliseconds, or undefined if the value is not a valid {@link Duration}. */
 export function durationMs (duration: Duration): number | undefined {
-  if (typeof duration !== 'string') return wholeMs(parseDuration(duration))
+  if (typeof duration !== 'string') return wholeMs(parseDurationWithUnit(duration))
   const known = parsedDurations.get(duration)
   if (known !== undefined) return known
-  const ms = /[a-z]$/i.test(duration) ? wholeMs(parseDuration(duration)) : undefined
+  const ms = wholeMs(parseDurationWithUnit(duration))
   if (ms === undefined) return undefined
   if (parsedDurations.size === parsedDurationsMax) parsedDurations.clear()
   parsedDurations.set(duration, ms)

@@ -146,7 +146,7 @@ t.test('a lost manifest, snapshot or chunk returns, and the next repair becomes 
       await rm(site.store, { recursive: true })
       site.copy('intact', 'store')
       await writeFile(join(site.store, name), '{')
-      t.match(await site.attempt('backup verify'), { code: 8, stderr: '"backup repair"' })
+      t.match(await site.attempt('backup verify'), { code: 8, stderr: / backup repair .*--store / })
       await json('repair')
       const lossy = await json(`repair ${id}`)
       t.not(lossy.losses.length, 0, name)

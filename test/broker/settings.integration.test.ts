@@ -53,6 +53,18 @@ t.test("what a topic's log does follows its settings", t => {
     indexIntervalBytes: 64
   })
   t.match(logConfig(config, { 'retention.ms': longMax }), { retentionMs: Number.MAX_SAFE_INTEGER })
+  const tiered = { 'remote.storage.enable': 'true' }
+  const segmentSizes: Array<[topic: Record<string, string>, bytes: number]> = [
+    [{ 'retention.bytes': '1000000' }, 1e6],
+    [{ 'retention.bytes': '0' }, 64 << 10],
+    [{ 'retention.bytes': '1000000', 'segment.bytes': '100000' }, 1e5],
+    [{ 'retention.bytes': '1000000', 'segment.bytes': '2000000', 'cleanup.policy': 'compact' }, 2e6],
+    [{ ...tiered, 'segment.bytes': '1000000000', 'local.retention.bytes': '100000000' }, 1e8],
+    [{ ...tiered, 'segment.bytes': '1000000000', 'local.retention.bytes': '1' }, 64 << 20]
+  ]
+  for (const [topic, bytes] of segmentSizes) {
+    t.equal(logConfig(config, topic).segmentBytesMax, bytes, JSON.stringify(topic))
+  }
   t.match(logConfig(config, { 'cleanup.policy': '', 'retention.ms': '5', 'retention.bytes': '5' }), {
     retentionMs: -1,
     retentionBytes: -1

@@ -10,7 +10,11 @@ const place = { brokers: ['a:1', 'b:2'], topic: 'demo', timeoutMs: 5000, targetF
 t.test('each failure is one line with what, where and what to try', async t => {
   const at = { host: 'a', port: 1 }
   const cases: ReadonlyArray<[error: unknown, text: RegExp, code: number]> = [
-    [new ConnectionError(at, 'ECONNREFUSED'), /^cannot reach a:1 or b:2 \(ECONNREFUSED\): .*ringmq -- broker/, 5],
+    [
+      new ConnectionError(at, 'ECONNREFUSED'),
+      /^cannot reach a:1 or b:2 \(ECONNREFUSED\): .*check the broker's address/,
+      5
+    ],
     [new ConnectionError(at, 'TIMEOUT'), /^no response from a:1 or b:2 within 5000 ms; .*--broker.*--timeout/, 6],
     [new ConnectionError(at, 'GARBLED'), /^cannot reach a:1 or b:2 \(GARBLED\): .*is this a broker's port\?/, 5],
     [
@@ -23,7 +27,8 @@ t.test('each failure is one line with what, where and what to try', async t => {
       /^cannot use a:1: the address leads to another cluster\. .*advertised_port to the address that its clients use$/,
       5
     ],
-    [new BrokerError(3), /^there is no topic demo; .*topic create demo/, 4],
+    [new BrokerError(3), /^there is no topic demo; list the topics: .*topic list --profile shop$/, 4],
+    [new BrokerError(-1, 'odd; run "ringmq cluster status"'), /"npm .* cluster status --profile shop"/, 7],
     [new BrokerError(36), /^topic demo exists already/, 7],
     [new BrokerError(1), /--from earliest/, 4],
     [new BrokerError(15), /^no coordinator .*may be down, which .*cluster status.*may be full/, 6],
@@ -86,4 +91,10 @@ t.test('a missing leader is blamed on a majority only where there are several br
       /loading.*lost its data.*majority.*cluster status.*disasters\.md$/
     )
   }
+})
+
+t.test('advice is given only where it is likely to help', async t => {
+  const refused = new ConnectionError({ host: '127.0.0.1', port: 9092 }, 'ECONNREFUSED')
+  t.match(describeFailure(refused, { ...place, brokers: ['127.0.0.1:9092'] }).text, /start a broker with: .* broker/)
+  t.match(describeFailure(new BrokerError(3), { ...place, isWriting: true }).text, /topic create demo --profile shop/)
 })

@@ -60,6 +60,34 @@ t.test('calls of the SDK', async t => {
   t.strictSame(await warningsOf(t, effective), [])
 })
 
+t.test('a setting that another one turns off is refused', async t => {
+  const compact = { 'cleanup.policy': 'compact' }
+  await admin.createTopic({ name: 'table', config: { ...compact, 'retention.ms': '-1' } })
+  const cases: Array<[topic: string, config: Record<string, string>]> = [
+    ['table', { 'retention.ms': '1d' }],
+    ['table', { 'retention.bytes': '1MB' }],
+    ['plain', { ...compact, 'retention.ms': '1d' }],
+    ['plain', { 'cleanup.policy': '', 'retention.bytes': '1MB' }],
+    ['plain', { 'max.compaction.lag.ms': '1h' }],
+    ['plain', { 'local.retention.ms': '1h' }],
+    ['plain', { 'ringmq.dedup.ttl.ms': '1h' }],
+    ['plain', { 'message.timestamp.type': 'LogAppendTime', 'message.timestamp.before.max.ms': '1h' }]
+  ]
+  for (const [topic, config] of cases) {
+    const refusal = { code: 'INVALID_CONFIG', message: `${Object.keys(config).at(-1)} has no effect` }
+    await t.rejects(admin.alterTopic(topic, config), refusal)
+    if (topic === 'plain') await t.rejects(admin.createTopic({ name: 'never', config }), refusal)
+  }
+  t.match(await api('PATCH /topics/table/settings', { 'retention.ms': '1d' }), { status: 400 })
+  t.match(await api('POST /topics', { name: 'never', settings: { ...compact, 'retention.ms': '1d' } }), { status: 400 })
+  t.strictSame((await admin.getTopicInfo('table')).config, { ...compact, 'retention.ms': '-1' })
+
+  await admin.alterTopicDefaults(compact)
+  await t.rejects(admin.createTopic({ name: 'never', config: { 'retention.ms': '1d' } }), /cleanup.policy=compact;/)
+  await admin.alterTopicDefaults({ 'cleanup.policy': null })
+  await t.resolves(admin.alterTopic('table', { 'cleanup.policy': 'compact,delete', 'retention.ms': '1d' }))
+})
+
 t.test('the pause of a partition that a consumer does not have', async t => {
   const consumer = client.consumer({ group: 'pausers', topics: ['plain'] })
   t.strictSame(await warningsOf(t, () => consumer.pause('plain', 0)), [], 'it may be paused before it is assigned')
@@ -67,8 +95,7 @@ t.test('the pause of a partition that a consumer does not have', async t => {
   await until(() => consumer.getAssignment().length > 0)
   t.strictSame(await warningsOf(t, () => consumer.pause('plain', 0)), [])
   t.match(await warningsOf(t, () => consumer.pause('plain', 1)), [/partition 1 of plain is not assigned/])
-  const note = await notesOf(t, 'group alter pausers --set consumer.session.timeout.ms=10s')
-  t.match(note, /consumer.session.timeout.ms has no effect in a classic group/)
+  await t.rejects(admin.alterGroup('pausers', { 'consumer.session.timeout.ms': '10s' }), /no effect in a classic group/)
   await Promise.all([consumer.close(), running])
 })
 
@@ -84,9 +111,7 @@ t.test('the result of a job that keeps none', async t => {
 t.test('flags and settings of commands', async t => {
   const cases: Array<[string, RegExp]> = [
     ['topic create doomed --set segment.jitter.ms=1s', /segment.jitter.ms is accepted, but has no effect/],
-    ['topic create doomed --partitions 3 --if-not-exists', /--partitions was not applied; .* keeps 1 partition\n/],
-    ['cluster defaults --set log.roll.jitter.ms=1s', /log.roll.jitter.ms is accepted/],
-    ['group alter readers --set ringmq.share.order=key', /ringmq.share.order has no effect in a consumer group/]
+    ['cluster defaults --set log.roll.jitter.ms=1s', /log.roll.jitter.ms is accepted/]
   ]
   for (const [line, note] of cases) t.match(await notesOf(t, line), note, line)
   const quiet = ['topic create plain --partitions 1 --if-not-exists', 'produce plain a --compression gzip']

@@ -59,6 +59,10 @@ export function parseDuration (value: unknown, bare: DurationUnit = 'ms'): numbe
   return end > 0 && end === text.length ? Math.round(sumMs) : undefined
 }
 
+/** Like {@link parseDuration}, but a text needs its unit, except for 0. Only a program's number means milliseconds. */
+export const parseDurationWithUnit = (value: unknown): number | undefined =>
+  typeof value === 'string' && Number(value) > 0 ? undefined : parseDuration(value)
+
 /** Below which value a plain number was probably meant in another unit, that unit, and the one that it would have. */
 const doubts = {
   setting: [100, 's', 'ms'],
@@ -94,6 +98,10 @@ export function parseSize (value: unknown, bare: SizeUnit = 'B'): number | undef
   const unitBytes = Object.entries(sizeBytes).find(([unit]) => unit.toLowerCase() === name)?.[1]
   return unitBytes === undefined ? undefined : scaled(Number(count), unitBytes)
 }
+
+/** Returns bytes per second, from a size that may end with `/s`. */
+export const parseByteRate = (value: unknown): number | undefined =>
+  parseSize(typeof value === 'string' ? value.replace(/\/s\s*$/, '') : value)
 
 function scaled (value: unknown, scale: number): number | undefined {
   return typeof value === 'number' && Number.isFinite(value) && value >= 0 ? Math.round(value * scale) : undefined

@@ -117,12 +117,11 @@ async function open (
   const founders = membership.metadataInitialVoters
   const entries = new LogEntries<MetadataRecord, Metadata>(new Metadata(founders))
   const state = replicas.state(founders.map(({ member }) => member), entries)
-  const ofTopics = logConfig(config, {})
+  const ofTopics = logConfig(config, { 'retention.bytes': '-1' })
   const metadataConfig: LogConfig = {
     ...ofTopics,
     flush: 'always',
     retentionMs: -1,
-    retentionBytes: -1,
     segmentBytesMax: Math.min(ofTopics.segmentBytesMax, segmentBytesMax)
   }
   const opened = await logs.open(metadataTopicId, 0, metadataConfig, state, { hasOthers: membership.peers.length > 0 })

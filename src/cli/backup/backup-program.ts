@@ -110,5 +110,7 @@ export function addBackupCommands (program: Command): void {
     .option('--cluster <id>', 'the cluster, if the store has several or the folder has lost its identity')
     .addHelpText('after', '\nFor all steps, see docs/operations/disasters.md.')
     .action(async (flags: SalvageFlags) => await (await import('./salvage-command.ts')).salvage(flags))
-  refuseIdle(salvage, 'skip-interrupted', 'without --finish', flags => !('finish' in flags))
+  for (const name of ['archive', 'skip-interrupted']) {
+    refuseIdle(salvage, name, 'without --finish', flags => !('finish' in flags))
+  }
 }

@@ -8,7 +8,7 @@ import { createBackup, type CreatedBackup } from '../../backup/create.ts'
 import type { ClusterIo, ClusterSource } from '../../backup/source.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
 import type { Store } from '../../storage/objects/store.ts'
-import { formatBytes, parseSize } from '../../base/text/units.ts'
+import { formatBytes, parseByteRate } from '../../base/text/units.ts'
 import { ClusterAdmin } from '../../client/admin/cluster-admin.ts'
 import { placeOf, type Session } from '../client-session.ts'
 import { CliError, describeFailure, exitCode, usageError } from '../failure.ts'
@@ -90,7 +90,7 @@ function parseFlags (flags: CreateFlags) {
   const everyMs = every === undefined ? undefined : parseSpan('--every', every)
   if (everyMs !== undefined && (everyMs < 1000 || everyMs > everyMsMax)) reject('--every', every!, '1s to 24d')
   if (keep !== undefined && !/^[1-9]\d*$/.test(keep)) reject('--keep', keep, 'a number of backups, at least 1')
-  const bytesPerSecond = rate === undefined ? Infinity : parseSize(rate.replace(/\/s$/, '')) ?? 0
+  const bytesPerSecond = rate === undefined ? Infinity : parseByteRate(rate) ?? 0
   if (bytesPerSecond < bytesPerSecondMin) reject('--rate', rate!, 'a size such as 50MB, at least 1KB')
   return {
     everyMs,

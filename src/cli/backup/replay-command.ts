@@ -11,7 +11,8 @@ import type { Store } from '../../storage/objects/store.ts'
 import { BrokerError, isDenial } from '../../client/errors/broker-error.ts'
 import { metadata } from '../../protocol/apis/metadata.ts'
 import { placeOf, requireTopic, type Session } from '../client-session.ts'
-import { commandLine, shellWord } from '../command-line.ts'
+import { hasCleanupPolicy } from '../../config/topic-config.ts'
+import { commandLine, shellWord, type TargetFlags } from '../command-line.ts'
 import { CliError, describeFailure, usageError } from '../failure.ts'
 import { requireRight } from '../rights-check.ts'
 import { printNote, printResult, printWarning } from '../terminal/output.ts'
@@ -19,6 +20,7 @@ import { showProgress } from '../terminal/progress.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
 import { plural } from '../terminal/table.ts'
 import type { StoreFlags } from './store-commands.ts'
+import { noteRepair } from './store-commands.ts'
 
 export interface ReplayFlags extends Partial<StoreFlags> {
   readonly as?: string
@@ -58,7 +60,7 @@ export async function replayTopic (session: Session, flags: ReplayFlags, [id]: r
     await replayInto(target, original, session, flags)
   } catch (error) {
     if (hasBackup && error instanceof BackupError && error.problem === 'damaged') {
-      printNote('note: "backup repair" makes a backup from the intact parts, which you can then replay')
+      noteRepair(id, { store: url })
     }
     if (error instanceof SeveralCauses) throw error
     // The broker's errors concern the new topic, and not the one that --topic names.
@@ -172,7 +174,11 @@ async function replayInto (
   let progress: Awaited<ReturnType<typeof showProgress>>
   const giveUp = (): void => {
     progress?.stop()
-    printNote(`${target} is incomplete; before you try again, run: ${commandLine(`topic delete ${target}`, config)}`)
+    printNote(
+      `${target} is incomplete; before you try again, run: ${
+        commandLine(`topic delete ${shellWord(target, '--topic')}`, config)
+      }`
+    )
   }
   const release = onStopSignal(code => {
     giveUp()
@@ -199,15 +205,26 @@ async function replayInto (
   for (const line of describeLosses(losses)) printNote(line)
   const result = { id, topic: target, partitions: topic.partitionCount, messages, losses }
   printResult(flags, `replayed ${plural(messages, 'message')} from ${from} into ${target}`, result)
+  if (hasCleanupPolicy(topic.config, 'delete')) noteRetention(target, topic.config, flags, config)
+  printNote("note: waiting delayed messages, schedules and the groups' offsets are not replayed")
+}
+
+function noteRetention (
+  target: string,
+  original: StoredTopic['config'],
+  flags: ReplayFlags,
+  config: TargetFlags
+): void {
   const limits = ['retention.ms', 'retention.bytes']
-  const retention = limits.map(name => `--set ${name}=${name in topic.config ? shellWord(topic.config[name]!) : ''}`)
+  const retention = limits.map(name => `--set ${name}=${name in original ? shellWord(original[name]!) : ''}`)
   // The original may itself come from a replay, and then it has no retention to restore.
-  const keptAll = limits.every(name => topic.config[name] === '-1')
+  const keptAll = limits.every(name => original[name] === '-1')
   printNote(
     `note: ${target} keeps all messages until you set its retention.ms or retention.bytes` +
       (flags.store === undefined || keptAll
         ? ''
-        : `; to restore the original's: ${commandLine(`topic alter ${target} ${retention.join(' ')}`, config)}`)
+        : `; to restore the original's: ${
+          commandLine(`topic alter ${shellWord(target, '--topic')} ${retention.join(' ')}`, config)
+        }`)
   )
-  printNote("note: waiting delayed messages, schedules and the groups' offsets are not replayed")
 }

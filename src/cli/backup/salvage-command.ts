@@ -10,13 +10,12 @@ import { damageOf } from '../../backup/salvage/inventory.ts'
 import type { Survivor } from '../../backup/salvage/survivor.ts'
 import { expandHome } from '../../config/home-path.ts'
 import { defaultArchiveFolder } from '../../config/tiering.ts'
-import { commandLine, shellWord } from '../command-line.ts'
 import { CliError, exitCode, usageError } from '../failure.ts'
-import { printJson, printLine, printNote, printWarning } from '../terminal/output.ts'
+import { printJson, printLine, printWarning } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { noteArchived } from './archive-note.ts'
-import type { StoreFlags } from './store-commands.ts'
+import { storeCommand, type StoreFlags, storeWord } from './store-commands.ts'
 
 export interface SalvageFlags extends StoreFlags {
   readonly dataDir?: string
@@ -42,7 +41,6 @@ async function upload (survivor: Survivor, flags: SalvageFlags): Promise<void> {
   if (flags.cluster !== undefined && (flags.cluster !== survivor.clusterId || !/^[0-9a-f]{32}$/.test(flags.cluster))) {
     throw usageError(`${flags.cluster} is not the id of this folder's cluster`)
   }
-  if (flags.archive !== undefined) printNote('note: --archive takes effect only with --finish')
   const ownFolder = defaultArchiveFolder(survivor.directory.path)
   const [archive] = await Array.fromAsync(new Archives(openStore).ifPresent(ownFolder, 'make that folder readable'))
   const count = (await survivor.listPartitions()).length
@@ -71,7 +69,8 @@ async function upload (survivor: Survivor, flags: SalvageFlags): Promise<void> {
   printLine(
     `salvaged ${broker} of cluster ${clusterId}: ${plural(count, 'partition')}, ${formatBytes(uploadedBytes)} uploaded`
   )
-  printLine(`after the last survivor, run: ${commandLine(`backup salvage --finish --store ${shellWord(flags.store)}`)}`)
+  const cluster = flags.cluster === undefined ? '' : ` --cluster ${clusterId}`
+  printLine(`after the last survivor, run: ${storeCommand(`salvage --finish${cluster}`, flags)}`)
 }
 
 async function finish (flags: SalvageFlags): Promise<void> {
@@ -93,7 +92,7 @@ async function finish (flags: SalvageFlags): Promise<void> {
     printChoices(finished)
     printLine(`made backup ${id} of cluster ${clusterId}: ${formatBytes(bytes)}`)
     const security = securityMode === 'on' ? ' --security on' : ''
-    printLine(`start empty brokers with: --restore-from ${shellWord(flags.store)} --restore-backup ${id}${security}`)
+    printLine(`start empty brokers with: --restore-from ${storeWord(flags)} --restore-backup ${id}${security}`)
   }
   noteArchived(manifest)
   if (avoidable === undefined) return

@@ -13,6 +13,8 @@ import { countDamaged, listSizes, verifyBackup } from '../../backup/verify.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { readInventories } from '../../backup/salvage/inventory.ts'
 import { internalTopic } from '../../protocol/domain/internal-topics.ts'
+import { valueWithoutSecrets } from '../../base/text/secrets.ts'
+import { commandLine, shellWord } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote, printWarning } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
@@ -25,7 +27,16 @@ export interface StoreFlags {
 }
 
 const originNotes = { cluster: '', kafka: 'from Kafka', salvage: 'salvaged', repair: 'repaired' }
-const repairNote = 'note: if the cluster is lost, "backup repair" makes a backup from the intact parts'
+
+export const storeWord = ({ store }: StoreFlags): string => shellWord(valueWithoutSecrets(store))
+export const storeCommand = (words: string, flags: StoreFlags): string =>
+  commandLine(`backup ${words} --store ${storeWord(flags)}`)
+
+/** @param id  of the damaged backup, if it may not be the newest */
+export function noteRepair (id: string | undefined, flags: StoreFlags): void {
+  const command = storeCommand(id === undefined ? 'repair' : `repair ${shellWord(id)}`, flags)
+  printNote(`note: if you need this backup's data, make a backup from its intact parts with: ${command}`)
+}
 
 export async function list (flags: StoreFlags): Promise<void> {
   const store = await openStore(flags.store)
@@ -36,7 +47,8 @@ export async function list (flags: StoreFlags): Promise<void> {
     // This is only a hint, so an unreadable inventory must not hide the backups.
     for (const { broker, clusterId, backup } of await readInventories(store, undefined, printWarning).catch(() => [])) {
       if (backup !== undefined) continue
-      printNote(`note: the salvage of ${broker} of cluster ${clusterId} waits for "backup salvage --finish"`)
+      const finish = storeCommand(`salvage --finish --cluster ${shellWord(clusterId)}`, flags)
+      printNote(`note: the salvage of ${broker} waits for: ${finish}`)
     }
   } finally {
     store.close()
@@ -114,7 +126,7 @@ export async function verify (wanted: string | undefined, flags: StoreFlags): Pr
   const store = await openStore(flags.store)
   try {
     const manifest = await readManifest(store, wanted).catch(ifDamaged(error => {
-      printNote(repairNote)
+      noteRepair(wanted, flags)
       throw error
     }))
     const [{ id, clusterId, losses = [] }, bytes] = [manifest, bytesOf(manifest)]
@@ -123,7 +135,8 @@ export async function verify (wanted: string | undefined, flags: StoreFlags): Pr
       const newest = await findRecoverable(store, undefined)
       if (isOnlySpare(newest)) {
         printWarning(
-          `the newer backup ${newest.id} has lost its manifest; unless it was removed on purpose, run "backup repair"`
+          `the newer backup ${newest.id} has lost its manifest; unless it was removed on purpose, run: ` +
+            storeCommand(`repair ${newest.id}`, flags)
         )
       }
     }
@@ -136,7 +149,7 @@ export async function verify (wanted: string | undefined, flags: StoreFlags): Pr
     else problems.forEach(printLine)
     noteArchived(manifest)
     if (intact) return
-    printNote(repairNote)
+    noteRepair(id, flags)
     const advice = markFailure === undefined
       ? 'make a new backup, which will not use the damaged parts'
       : `make a new backup with --full, because the damage could not be marked: ${markFailure}`

@@ -8,7 +8,7 @@ import { type RunLimit, runLimitOf, UsageObserver } from './scaling/limit.ts'
 import { figures, medianRound, rangeOf, type Ratio, type RatioRange, ratiosOf } from './summary.ts'
 import { brokerText, short, whole, workloadText } from './wording.ts'
 import type { Session } from '../client-session.ts'
-import { CliError } from '../failure.ts'
+import { CliError, usageError } from '../failure.ts'
 import { credentialsOf } from '../profiles/profile.ts'
 import { chooseTarget } from '../profiles/target.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
@@ -33,6 +33,7 @@ const limitTexts: Readonly<Record<RunLimit, string>> = {
 
 export async function bench ({ config, credentials, cluster }: Session, work: Work, flags: BenchFlags): Promise<void> {
   const options = benchOptions(work, flags, config.timeoutMs)
+  if (isTooShort(options)) throw usageError('the run is too short for one request on each connection; raise --duration')
   const given = config.brokerAddrs.map(parseBroker)
   const brokers = work === 'jobs' ? [{ host: given[0]!.host, port: options.jobsPort }] : given
   if (work === 'jobs' && flags.jobsPort === undefined && ![defaultPort, options.jobsPort].includes(given[0]!.port)) {
@@ -59,7 +60,6 @@ export async function bench ({ config, credentials, cluster }: Session, work: Wo
   }))
   const comparison = ratios && { ratio: ratios[median]!, ratioRange: rangeOf(ratios) }
   noteFlushes(results, options)
-  if (isTooShort(options)) printNote('note: the run is too short for one request on each connection; raise --duration')
   if (flags.json === true) return printJson({ ...describeOptions(options), results, ...comparison })
   console.log(workloadText(options))
   if (work !== 'jobs') {

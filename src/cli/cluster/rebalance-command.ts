@@ -1,5 +1,5 @@
 /** Implements `ringmq cluster rebalance`. */
-import { formatBytes, parseSize } from '../../base/text/units.ts'
+import { formatBytes, parseByteRate } from '../../base/text/units.ts'
 import { ClusterAdmin, type ClusterStatus, keyOf } from '../../client/admin/cluster-admin.ts'
 import { goalsOf, plannedIn, runningIn } from '../../client/admin/move-outcomes.ts'
 import { type RebalancePlan, Rebalancer, replicasMax } from '../../client/admin/rebalancer.ts'
@@ -25,7 +25,7 @@ export async function rebalance (session: Session, flags: RebalanceFlags): Promi
   const status = await new ClusterAdmin(cluster).status()
   const [rebalancer, wait] = [new Rebalancer(cluster, status), new Wait(session, flags)]
   if (flags.cancel === true) return await cancel(rebalancer, wait, flags)
-  const executed = flags.execute === true && flags.dryRun !== true
+  const executed = flags.execute === true
   let plan = await rebalancer.plan(replicas)
   const before = flags.wait === true ? await wait.reader.read() : undefined
   if (executed) plan = await rebalancer.execute(plan, bytesPerSecond)
@@ -86,6 +86,7 @@ function parse (flags: RebalanceFlags): { replicas: number | undefined, bytesPer
   if (flags.cancel === true && (flags.execute ?? flags.dryRun ?? flags.replicas ?? flags.throttle) !== undefined) {
     throw usageError('--cancel excludes --execute, --dry-run, --replicas and --throttle')
   }
+  if (flags.execute === true && flags.dryRun === true) throw usageError('--dry-run and --execute exclude each other')
   if (flags.throttle !== undefined && flags.execute !== true) {
     throw usageError('--throttle needs --execute, also to change the rate of a running rebalance')
   }
@@ -93,7 +94,7 @@ function parse (flags: RebalanceFlags): { replicas: number | undefined, bytesPer
   if (replicas !== undefined && !(Number.isInteger(replicas) && replicas >= 1 && replicas <= replicasMax)) {
     reject('--replicas', flags.replicas!, `a whole number from 1 to ${replicasMax}`)
   }
-  const bytesPerSecond = parseSize(flags.throttle)
+  const bytesPerSecond = parseByteRate(flags.throttle)
   if (flags.throttle !== undefined && !Number.isSafeInteger(bytesPerSecond)) {
     reject('--throttle', flags.throttle, 'bytes per second, such as 50MB, or 0 for no limit')
   }

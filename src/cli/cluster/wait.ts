@@ -4,7 +4,6 @@
  */
 import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../base/clock.ts'
-import { parseDuration } from '../../base/text/units.ts'
 import { keyOf } from '../../client/admin/cluster-admin.ts'
 import { drainOutcome, type Goal, outcomeOf } from '../../client/admin/move-outcomes.ts'
 import { PlacementReader, type PlacementView } from '../../client/admin/placement-view.ts'
@@ -18,7 +17,7 @@ import { printNote, printWarning } from '../terminal/output.ts'
 import { type Progress, showProgress, warnOverProgress } from '../terminal/progress.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
-import { reject } from '../terminal/times.ts'
+import { parseSpan } from '../terminal/times.ts'
 import { reasonText } from './cluster-view.ts'
 
 const pollMs = 500
@@ -60,13 +59,11 @@ export class Wait {
   readonly #timeoutMs: number
 
   /** @throws CliError  --wait-timeout is invalid, so create this before the command changes anything */
-  constructor (session: Session, { wait, waitTimeout }: WaitFlags) {
-    const timeoutMs = wait === true ? parseDuration(waitTimeout) : 0
-    if (timeoutMs === undefined) reject('--wait-timeout', waitTimeout, 'a duration such as 30s, 10m or 1h')
+  constructor (session: Session, { waitTimeout }: WaitFlags) {
     this.reader = new PlacementReader(session.cluster)
     this.#session = session
     this.#timeout = waitTimeout
-    this.#timeoutMs = timeoutMs
+    this.#timeoutMs = parseSpan('--wait-timeout', waitTimeout)
   }
 
   /**

@@ -162,7 +162,7 @@ export async function listDelayed (session: Session, flags: DelayFlags): Promise
   if (isMore) {
     printNote(
       `there are more; see them with --count N, or the totals with: ${
-        commandLine(`delay stats ${shellWord(topic)}`, session.config)
+        commandLine(`delay stats ${shellWord(topic, '--topic')}`, session.config)
       }`
     )
   }

@@ -1,6 +1,6 @@
 /** Defines the `ringmq delay` commands, with their flags and help. */
 import { type Command, Option } from 'commander'
-import { addClientGroup } from '../client-command.ts'
+import { addClientGroup, refuseIdle } from '../client-command.ts'
 import { collect } from '../command.ts'
 
 export function addDelayCommands (program: Command): void {
@@ -11,7 +11,7 @@ export function addDelayCommands (program: Command): void {
     () => import('./delay-commands.ts')
   )
   const named = (command: Command): Command =>
-    command
+    refuseIdle(command, 'topic', 'without --delay-name', flags => !('delayName' in flags))
       .option('--topic <name>', 'topic, for --delay-name')
       .option(
         '--delay-name <name>',

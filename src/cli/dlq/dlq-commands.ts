@@ -11,11 +11,11 @@ import type { RetryNames } from '../../client/retries/retry-names.ts'
 import { contentOf } from '../../console/schemas/wire.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { countsAsText, letterAsJson, letterAsText, type LetterCount, lettersAsText } from './dlq-view.ts'
-import { notFoundError, usageError } from '../failure.ts'
+import { idleFlag, notFoundError, usageError } from '../failure.ts'
 import { openDecoder } from '../messages/decoding.ts'
 import { KeySearch } from '../messages/key-search.ts'
 import type { MessageDecoder } from '../messages/message-decoder.ts'
-import type { SchemaFlags } from '../messages/schema-flags.ts'
+import { type SchemaFlags, usesSchemas } from '../messages/schema-flags.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine, shellWord } from '../command-line.ts'
@@ -33,7 +33,7 @@ export async function listDeadLetters (session: Session, flags: DlqFlags): Promi
   const found = await find(session, flags)
   const isOne = found.length === 1 && (topic !== undefined || group !== undefined)
   if (isOne) return await listLetters(session, found[0]!, flags)
-  if (key !== undefined || error !== undefined || session.config.count >= 0) {
+  if (key !== undefined || error !== undefined || session.config.count >= 0 || usesSchemas(flags)) {
     return await listLetters(session, await oneWithLetters(session, flags, found), flags)
   }
   const counts: LetterCount[] = []
@@ -129,11 +129,13 @@ export async function settleDeadLetters (
   if (all === isFiltered) {
     throw usageError(`select dead letters with ${all ? 'either --all or a filter' : 'ids, --key, --error, or --all'}`)
   }
+  if (key === undefined && usesSchemas(flags)) {
+    throw idleFlag(flags.decode === true ? 'decode' : 'schema-registry-url', 'without --key')
+  }
   const passes = choiceOf({ ...filter, key: undefined })
   // A team whose own dead letters are gone must not drop those of another by leaving out its group.
   const names = await (settlement === 'drop' ? one : oneWithLetters)(session, flags, await find(session, flags))
   const decoder = await openDecoder(session, names.topic, flags)
-  if (decoder !== undefined && key === undefined) printNote('note: without --key, no message needs to be decoded')
   const search = new KeySearch({ key }, decoder)
   const isChosen = withKey(passes, search)
   const count = await new DeadLetterBox(clientOn(session.cluster), names).settle(settlement, isChosen)
@@ -146,9 +148,7 @@ export async function settleDeadLetters (
 }
 
 async function find ({ cluster }: Session, { topic, group }: DlqFlags): Promise<RetryNames[]> {
-  return (await findDeadLetters(cluster)).filter(names =>
-    (topic === undefined || names.topic === topic) && (group === undefined || names.group === group)
-  )
+  return (await findDeadLetters(cluster, topic)).filter(names => group === undefined || names.group === group)
 }
 
 const selectionText = ({ topic, group }: DlqFlags): string =>

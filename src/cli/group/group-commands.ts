@@ -75,7 +75,9 @@ export async function describeGroups (
   for (const { group: { id, type, members = [] }, lag, expiries } of shown) {
     for (const note of expiryNotes(id, expiries)) printNote(note)
     if (type !== 'share' || members.length === 0 || !lag.partitions.some(({ lag }) => (lag ?? 0) > 0)) continue
-    printNote(`see which keys hold up messages: ${commandLine(`group keys ${shellWord(id)}`, session.config)}`)
+    printNote(
+      `see which keys hold up messages: ${commandLine(`group keys ${shellWord(id, '--group')}`, session.config)}`
+    )
   }
 }
 
@@ -191,7 +193,7 @@ async function deleteOffsets (
   if (offsets.length === 0) {
     throw notFoundError(
       `group ${name} has no committed offsets of ${topics}; see ${
-        commandLine(`group describe ${shellWord(name)}`, session.config)
+        commandLine(`group describe ${shellWord(name, '--group')}`, session.config)
       }`
     )
   }
@@ -246,7 +248,7 @@ function requireNoMembers (session: Session, { id, state, members }: Group, purp
 
 const stopFirst = ({ config }: Session, name: string, purpose: string): string =>
   `stop its consumers first to ${purpose} (a killed consumer is a member until its session expires); see ${
-    commandLine(`group describe ${shellWord(name)}`, config)
+    commandLine(`group describe ${shellWord(name, '--group')}`, config)
   }`
 
 /** Runs an operation that requires an empty group, and explains the error if a member has joined in the meantime. */

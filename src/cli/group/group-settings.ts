@@ -1,9 +1,8 @@
 /** Implements `group settings` and `group alter`. */
-import { GroupAdmin } from '../../client/admin/group-admin.ts'
 import { alterGroupSettings, groupSettings } from '../../client/admin/group-settings.ts'
 import { groupSettingDefinitions } from '../../protocol/domain/group-settings.ts'
 import type { Session } from '../client-session.ts'
-import { groupChangeWarnings } from '../../client/admin/settings-without-effect.ts'
+import { checkGroupChanges, groupChangeWarnings } from '../../client/admin/settings-without-effect.ts'
 import { byName, changesAsText, changesOf, suggesting } from '../setting-flags.ts'
 import { printJson, printLine, printNote, printResult, printWarning } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
@@ -23,12 +22,9 @@ export async function alterGroup ({ cluster }: Session, flags: GroupFlags): Prom
   const group = oneGroup(flags)
   const changes = changesOf(flags)
   const values = byName(changes)
+  const exists = await checkGroupChanges(cluster, group, values)
   await suggesting(changes, [...groupSettingDefinitions.keys()], () => alterGroupSettings(cluster, group, values))
   printResult(flags, `changed group ${group}: ${changesAsText(changes)}`, { group, changes })
-  // The change is stored, so the command succeeds even if the user may not describe the group.
-  const found = await new GroupAdmin(cluster).find(group).catch(() => null)
-  // A classic group without members may come back with the newer protocol.
-  const type = found?.state === 'Empty' && found.type === 'classic' ? 'consumer' : found?.type
-  groupChangeWarnings(values, type).forEach(printWarning)
-  if (found === undefined) printNote(`note: there is no group ${group} yet; it begins with these settings`)
+  groupChangeWarnings(values).forEach(printWarning)
+  if (exists === false) printNote(`note: there is no group ${group} yet; it begins with these settings`)
 }

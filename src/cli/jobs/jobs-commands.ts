@@ -106,7 +106,8 @@ export async function peekJobs (
     printLine(`tube ${name} has no ${kind === undefined ? '' : `${kind} `}jobs`)
   } else console.log(jobsAsText(found, systemClock.wallMs()))
   if (left > 0) {
-    printNote(`there are ${left} more; see all with: ${commandLine(`jobs list ${shellWord(name)}`, config)}`)
+    const list = `jobs list ${shellWord(name, '--tube')}${state === undefined ? '' : ` --state ${shellWord(state)}`}`
+    printNote(`there are ${left} more; see all with: ${commandLine(list, config)}`)
   }
 }
 
@@ -256,7 +257,7 @@ export async function pauseTube (
   else {
     printLine(
       `tube ${name} is paused until ${pauseAsText(pauseLeftMs, systemClock.wallMs())}; end this with: ${
-        commandLine(`jobs resume ${shellWord(name)}`, config)
+        commandLine(`jobs resume ${shellWord(name, '--tube')}`, config)
       }`
     )
   }

@@ -56,5 +56,6 @@ export async function searchJobs (
   else if (jobs.length === 0 && isComplete) {
     printLine(`no ${state ?? 'unfinished'} job of tube ${tube} contains this text`)
   } else console.log(jobsAsText(jobs.slice(0, count), systemClock.wallMs()))
-  if (!isComplete) printNote(`more jobs may match; use a longer text, or see up to ${countMax} with --count N`)
+  const more = count < countMax ? `, or see up to ${countMax} with --count N` : ''
+  if (!isComplete) printNote(`more jobs may match; use a longer text${more}`)
 }

@@ -1,6 +1,6 @@
 /** Parses the dates and durations in flags, and formats durations for output. */
 import { parseIsoMoment } from '../../base/text/moment.ts'
-import { parseDuration } from '../../base/text/units.ts'
+import { parseDurationWithUnit } from '../../base/text/units.ts'
 import { usageError } from '../failure.ts'
 
 export { spanAsText } from '../../base/text/span.ts'
@@ -19,9 +19,7 @@ export function parseMoment (flag: string, text: string, allowed = 'a time such 
  * @throws CliError
  */
 export function parseSpan (flag: string, text: string): number {
-  // A plain number is rejected because its unit is ambiguous, except for 0.
-  return (/[a-z]\s*$|^0$/i.test(text) ? parseDuration(text) : undefined) ??
-    reject(flag, text, 'a duration such as 30m, 1h or PT1H')
+  return parseDurationWithUnit(text) ?? reject(flag, text, 'a duration such as 30m, 1h or PT1H')
 }
 
 /** Throws the usage error for an invalid value of a flag, with a description of the allowed values. */

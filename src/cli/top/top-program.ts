@@ -1,9 +1,9 @@
 /** Defines `ringmq top`, with its flags and help. */
 import type { Command } from 'commander'
-import { addClientCommand } from '../client-command.ts'
+import { addClientCommand, refuseIdle } from '../client-command.ts'
 
 export function addTopCommand (program: Command): void {
-  addClientCommand(program, 'top', 'show the busiest topics, groups, tubes and clients, live', [
+  const top = addClientCommand(program, 'top', 'show the busiest topics, groups, tubes and clients, live', [
     'top',
     'top --json'
   ], async (session, flags) => await (await import('./top-command.ts')).top(session, flags))
@@ -15,4 +15,5 @@ export function addTopCommand (program: Command): void {
         '\nUsers, client ids and hosts show the last minute, and need Describe on the cluster.' +
         '\nKeys: t, g, j and c show only topics, groups, job tubes or clients; a shows all; q quits.'
     )
+  refuseIdle(top, 'interval', 'with --once or --json', flags => 'once' in flags || 'json' in flags)
 }

@@ -9,7 +9,7 @@ import { BrokerError, ignoreDenial } from '../../client/errors/broker-error.ts'
 import { type ClientFlags, noteDoubt, requireTopic, type Session } from '../client-session.ts'
 import { printJson, printLine, printNote, printResult, printWarning } from '../terminal/output.ts'
 import { plural, Table, tableText } from '../terminal/table.ts'
-import { commandLine } from '../command-line.ts'
+import { commandLine, shellWord } from '../command-line.ts'
 import { partitionSizes, sizeAsText, topicSize } from '../disk-sizes.ts'
 import { hasPolicy, warnOfExposedKeys } from './exposed-keys.ts'
 import { withoutOffline } from '../../client/admin/topic-health.ts'
@@ -17,7 +17,8 @@ import { storageOf } from '../../client/admin/topic-storage.ts'
 import { noteTiering, printStorage, tieringOf } from './tiering.ts'
 import type { TopicFlags } from './topic-changes.ts'
 import { byDefault, planTopic } from './topic-plan.ts'
-import { topicChangeWarnings } from '../../client/admin/settings-without-effect.ts'
+import { requireAsWanted } from '../../client/admin/topic-shortfall.ts'
+import { checkNewTopic, checkTopicChanges, topicChangeWarnings } from '../../client/admin/settings-without-effect.ts'
 import { byName, changesAsText, changesOf, type Setting, settingsOf, suggesting } from '../setting-flags.ts'
 
 const settingNames = topicSettings.map(({ name }) => name)
@@ -31,38 +32,19 @@ export async function createTopic (session: Session, flags: TopicFlags): Promise
     if (flags.ifNotExists !== true || !(error instanceof BrokerError) || error.code !== 'TOPIC_ALREADY_EXISTS') {
       throw error
     }
-    const { topic } = session.config
+    const { config: { topic, partitions, replicas }, given, cluster } = session
+    const wanted = {
+      partitions: given.has('partitions') ? partitions : 1,
+      replicas: given.has('replicas') ? replicas : 1
+    }
+    // A client may have the right to create a topic, but not to describe it.
+    if (wanted.partitions > 1 || wanted.replicas > 1 || settings.length > 0) {
+      await requireAsWanted(cluster, (await cluster.topics([topic]))[0]!, { ...wanted, settings })
+    }
     printResult(flags, `topic ${topic} exists already`, { topic, created: false })
-    await warnOfOtherSettings(session, settings)
-    await warnOfOtherShape(session)
-  }
-}
-
-/** Fewer partitions or replicas than wanted are a surprise. More are taken to be deliberate, as by `ensureTopic`. */
-async function warnOfOtherShape ({ config, given, cluster }: Session): Promise<void> {
-  if (!given.has('partitions') && !given.has('replicas')) return
-  const [topic] = await cluster.existingTopics([config.topic]).catch(() => [])
-  if (topic === undefined) return
-  const counts = { partitions: topic.partitions.length, replicas: fewestReplicas(topic.partitions) }
-  for (const name of ['partitions', 'replicas'] as const) {
-    if (!given.has(name) || counts[name] >= config[name]) continue
-    printWarning(`--${name} was not applied; topic ${topic.name} keeps ${plural(counts[name], name.slice(0, -1))}`)
-  }
-}
-
-async function warnOfOtherSettings ({ config, cluster }: Session, wanted: readonly Setting[]): Promise<void> {
-  if (wanted.length === 0) return
-  const topic = requireTopic(config)
-  // The user may lack the right to read the settings, which must not fail the command.
-  const found = await cluster.topicSettings(topic).catch(() => undefined)
-  if (found === undefined) return printWarning(`--set was not applied, and ${topic} may have other settings`)
-  for (const { name, value } of wanted) {
-    const actual = found.find(setting => setting.name === name)?.value
-    if (actual === value) continue
-    printWarning(
-      `topic ${topic} keeps ${actual === undefined ? `the default of ${name}` : `${name}=${actual}`}; ` +
-        `change it with: ${commandLine(`topic alter ${topic} --set ${name}=${value}`, config)}`
-    )
+    for (const { name, value } of settings.length === 0 ? [] : await cluster.topicSettings(topic)) {
+      if (settings.some(one => one.name === name && one.value !== value)) printNote(`note: it keeps ${name}=${value}`)
+    }
   }
 }
 
@@ -73,6 +55,7 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags, s
     replicas: given.has('replicas') ? config.replicas : byDefault
   })
   await suggesting(settings, settingNames, async () => {
+    await checkNewTopic(cluster, topic, settings)
     // Naming the default number of replicas would count as a choice, and keep them from growing with the cluster.
     await cluster.createTopic(topic, partitions, given.has('replicas') || isReduced ? replicas : byDefault, settings)
   })
@@ -87,7 +70,7 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags, s
       if (!(error instanceof RingMQError) || !['TIMEOUT', 'REQUEST_TIMED_OUT'].includes(error.code)) throw error
       throw new CliError(
         `topic ${topic} was not ready within ${cluster.timeoutMs} ms (${error.message}); it may exist and still be ` +
-          `opening its partitions; check with: ${commandLine(`topic describe ${topic}`, config)}`,
+          `opening its partitions; check with: ${commandLine(`topic describe ${shellWord(topic, '--topic')}`, config)}`,
         exitCode.timedOut
       )
     })
@@ -100,7 +83,7 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags, s
     printNote('note: 1 replica is lost with its disk, and 2 stop with either broker; a third broker allows 3')
   }
   if (replicas === 2) {
-    console.error(
+    printNote(
       'note: with 2 replicas a majority needs both, so losing either stops the topic; 3 tolerate one failure'
     )
   }
@@ -109,7 +92,8 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags, s
 export async function alterTopic ({ config, cluster }: Session, flags: ClientFlags): Promise<void> {
   const topic = requireTopic(config)
   const changes = changesOf(flags)
-  const policy = changes.findLast(({ name }) => name === 'cleanup.policy')
+  await checkTopicChanges(cluster, topic, changes)
+  const policy = changes.find(({ name }) => name === 'cleanup.policy')
   const before = policy && await policyOf(cluster, topic)
   const tiering = changes.some(({ name }) => name === tieringSetting) ? await tieringOf(cluster, topic) : undefined
   await suggesting(changes, settingNames, () => cluster.alterTopicSettings(topic, changes))

@@ -44,7 +44,7 @@ export function addTopicCommands (program: Command): void {
       takesSettings(command, 'a topic setting; repeat it for more')
         .option('--partitions <n>', "number of partitions (default: the broker's num_partitions)")
         .option('--replicas <n>', "copies of each partition (default: the broker's default_replication_factor)")
-        .option('--if-not-exists', 'succeed if the topic exists, and leave it unchanged')
+        .option('--if-not-exists', 'succeed if the topic exists and has at least what is asked for; it stays unchanged')
   )
   add(
     'list',

@@ -5,7 +5,13 @@ import type { Silence } from '../../protocol/domain/alert.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { fewestReplicas } from '../../protocol/domain/placement/risks.ts'
 import { leadingBroker } from '../../protocol/domain/thread-node.ts'
-import { groupChangeWarnings, topicChangeWarnings } from './settings-without-effect.ts'
+import {
+  checkGroupChanges,
+  checkNewTopic,
+  checkTopicChanges,
+  groupChangeWarnings,
+  topicChangeWarnings
+} from './settings-without-effect.ts'
 import { withoutUnit } from '../../config/topic-config.ts'
 import {
   fromMap,
@@ -245,15 +251,13 @@ export class Admin {
     config = fromMap(config)
     requireObject('config', config, "{ 'retention.ms': '86400000' }")
     warnOfChanges(config, topicChangeWarnings)
-    config = copyArgument(config)
-    await this.#ofTopic(
-      name,
-      async ({ router: { cluster } }) =>
-        await cluster.alterTopicSettings(
-          name,
-          Object.entries(config).map(([name, value]) => value === null ? { name, value } : setting(name, value))
-        )
+    const changes = Object.entries(config).map(([name, value]) =>
+      value === null ? { name, value } : setting(name, value)
     )
+    await this.#ofTopic(name, async ({ router: { cluster } }) => {
+      await checkTopicChanges(cluster, name, changes)
+      await cluster.alterTopicSettings(name, changes)
+    })
   }
 
   /** Returns the values that topics have unless they set their own, each with its source. */
@@ -391,9 +395,10 @@ export class Admin {
     const changes = Object.fromEntries(
       Object.entries(config).map(([name, value]) => [name, value === null ? null : setting(name, value).value])
     )
-    await this.#admit(async ({ router }) =>
-      await (await import('./group-settings.ts')).alterGroupSettings(router.cluster, group, changes)
-    )
+    await this.#admit(async ({ router: { cluster } }) => {
+      await checkGroupChanges(cluster, group, changes)
+      await (await import('./group-settings.ts')).alterGroupSettings(cluster, group, changes)
+    })
   }
 
   /**
@@ -690,7 +695,10 @@ export function creationOf (topic: NewTopic): (cluster: Cluster) => Promise<Crea
   }
   warnOfChanges(fromMap(topic.config ?? {}), topicChangeWarnings)
   const settings = settingsOf(topic)
-  return async cluster => await cluster.createTopic(name, partitions, replicas, settings)
+  return async cluster => {
+    await checkNewTopic(cluster, name, settings)
+    return await cluster.createTopic(name, partitions, replicas, settings)
+  }
 }
 
 const settingsOf = ({ config }: NewTopic) =>

@@ -1,4 +1,5 @@
 /** Decides whether an existing topic gives a program what it asks of `ensureTopic`. */
+import { quotedForShell } from '../../base/text/shell.ts'
 import { hasCleanupPolicy, readTopicSetting, topicSetting } from '../../config/topic-config.ts'
 import { fewestReplicas } from '../../protocol/domain/placement/risks.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
@@ -26,7 +27,7 @@ export async function requireAsWanted (cluster: Cluster, topic: TopicInfo, wante
   }
   const unmet = settings.length === 0 ? [] : await unmetSettings(cluster, name, settings)
   lacks.push(...unmet.map(({ found, value }) => `${found} instead of ${value}`))
-  const flags = unmet.map(({ name, value }) => `--set ${name}=${value}`)
+  const flags = unmet.map(({ name, value }) => `--set ${name}=${quotedForShell(value)}`)
   if (flags.length > 0) commands.push(`ringmq topic alter ${name} ${flags.join(' ')}`)
   if (lacks.length === 0) return
   const remedy = `ask for what it has, or change it with: ${commands.join(' && ')}`

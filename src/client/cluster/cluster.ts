@@ -412,9 +412,14 @@ export class Cluster {
     return topics.map(topic => topicInfo(topic, this.username))
   }
 
-  /** Returns all topics except the internal ones. */
-  async userTopics (): Promise<TopicInfo[]> {
-    return (await this.topics(null)).filter(({ internal }) => !internal)
+  /**
+   * Returns all topics except the internal ones.
+   * @param relatedTo  lets the broker leave out those whose names lack this text, unless they hold the failed messages
+   * of the topic with this name
+   */
+  async userTopics (relatedTo?: string): Promise<TopicInfo[]> {
+    const { topics } = await this.lookups.metadata(null, false, relatedTo)
+    return topics.map(topic => topicInfo(topic, this.username)).filter(({ internal }) => !internal)
   }
 
   /**

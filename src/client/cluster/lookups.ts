@@ -39,12 +39,14 @@ interface Answer<T = Metadata> {
   readonly response: T
 }
 
-export const metadataRequest = (names: readonly string[] | null, create: boolean): Request<Metadata> => connection =>
-  connection.request(metadata, 12, {
-    topics: names?.map(name => ({ name })) ?? null,
-    allowAutoTopicCreation: create,
-    comparesBrokers: true
-  })
+export const metadataRequest =
+  (names: readonly string[] | null, create: boolean, relatedTo = ''): Request<Metadata> => connection =>
+    connection.request(metadata, 12, {
+      topics: names?.map(name => ({ name })) ?? null,
+      allowAutoTopicCreation: create,
+      comparesBrokers: true,
+      relatedTo
+    })
 
 const absentCount = ({ topics }: Metadata): number =>
   topics.filter(({ errorCode }) => errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION).length
@@ -96,8 +98,8 @@ export class Lookups {
     return response
   }
 
-  async metadata (names: readonly string[] | null, create: boolean): Promise<Metadata> {
-    const request = this.#checkedMetadata(names, create)
+  async metadata (names: readonly string[] | null, create: boolean, relatedTo?: string): Promise<Metadata> {
+    const request = this.#checkedMetadata(names, create, relatedTo)
     let answer = await this.#first(request)
     if (!this.#isSound(answer.response) || this.epochs.takeComparison(answer.response)) {
       answer = await this.#compare(request, answer)
@@ -133,10 +135,10 @@ export class Lookups {
   }
 
   /** The response itself shows where the connection leads, but too late for a request that may create a topic. */
-  #checkedMetadata (names: readonly string[] | null, create: boolean): Request<Metadata> {
+  #checkedMetadata (names: readonly string[] | null, create: boolean, relatedTo?: string): Request<Metadata> {
     return async connection => {
       if (create) await this.#pool.confirm(connection)
-      const response = await metadataRequest(names, create)(connection)
+      const response = await metadataRequest(names, create, relatedTo)(connection)
       await this.#pool.confirm(connection, response)
       return response
     }

@@ -14,7 +14,8 @@ export function whyUnchanged (id: number, job: SeenJob | undefined, token: numbe
   if (job.state === 'blocked') return `job ${id} waits for its children`
   if (job.state === 'failed') return `job ${id} waits for a buried descendant, which must be kicked`
   if (job.state !== 'reserved') {
-    return `job ${id} is ${job.state}${token === 0 ? '' : ', because its time to run expired'}`
+    const expiry = job.crashes > 0 ? '; its time to run may have expired' : ''
+    return `job ${id} is ${job.state}${token === 0 ? '' : `, not reserved${expiry}`}`
   }
   return `job ${id} is reserved by a worker for another ${spanAsText(job.remainingMs)}`
 }

@@ -13,9 +13,9 @@ const configurationKeys = ['ringmq.retry.of', 'ringmq.delay']
 /** The maximum number of topics in one DescribeConfigs request. */
 const topicsAtOnce = 1000
 
-/** Returns the names of all dead-letter topics, sorted by original topic and group. */
-export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> {
-  const topics = await cluster.userTopics()
+/** Returns the names of the dead-letter topics of one topic or of all, sorted by original topic and group. */
+export async function findDeadLetters (cluster: Cluster, topic?: string): Promise<RetryNames[]> {
+  const topics = await cluster.userTopics(topic)
   const found: RetryNames[] = []
   while (topics.length > 0) {
     const resources = topics.splice(0, topicsAtOnce).map(({ name: resourceName }) => ({
@@ -33,7 +33,8 @@ export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> 
       const [setting, delay] = configurationKeys.map(key => configs.find(({ name }) => name === key)?.value)
       const of = parseRetrySource(setting ?? '')
       // Skip retry topics. They also have `ringmq.retry.of`, but differ from dead-letter topics by enabling delays.
-      if (of !== undefined && delay !== 'true') found.push({ ...retryNames(of.topic, of.group), deadLetters })
+      if (of === undefined || delay === 'true' || of.topic !== (topic ?? of.topic)) continue
+      found.push({ ...retryNames(of.topic, of.group), deadLetters })
     }
   }
   return [...Map.groupBy(found, retryOf).values()]

@@ -71,7 +71,7 @@ t.test('a folder store', async t => {
   })
 
   await site.run(`backup salvage --data-dir ${site.path('empty')}`)
-  t.match((await site.run('backup list')).stderr, 'waits for "backup salvage --finish"')
+  t.match((await site.run('backup list')).stderr, /waits for: .* backup salvage --finish --cluster \w+ --store /)
 })
 
 t.test("a network mount's timeout is no damage", async t => {

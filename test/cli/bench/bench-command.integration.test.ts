@@ -93,8 +93,8 @@ t.test('a broker with many threads takes requests that are larger than their sha
   t.same([code, stderr], [0, ''])
 })
 
-t.test('a run that is too short for its rate says so', async t => {
-  t.match(await run('bench produce --rate 1 --batch 1000 --duration 1s'), { code: 0, stderr: /too short for one/ })
+t.test('a run that is too short for its rate is refused', async t => {
+  t.match(await run('bench produce --rate 1 --batch 1000 --duration 1s'), { code: 2, stderr: /too short for one/ })
 })
 
 t.test('a rate that was missed is reported', async t => {

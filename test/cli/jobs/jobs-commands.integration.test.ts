@@ -161,7 +161,7 @@ t.test('a worker in a script keeps its job, and says what became of it', async t
   t.match(await counts('scripts'), { ready: 0, delayed: 1, reserved: 0 })
   t.match(await run('touch', id, ...token), {
     code: 7,
-    stderr: new RegExp(`job ${id} is delayed, because its time to run expired`)
+    stderr: new RegExp(`job ${id} is delayed, not reserved`)
   })
 })
 

@@ -17,9 +17,10 @@ t.test('both names do the same', async t => {
   })
   override(t, sizeLimits, { waitMsMax: 60_000 })
   for (const names of [['list-topics', 'list'], ['describe-topic', 'describe']] as const) {
+    const flags = [...names[1] === 'list' ? [] : ['--topic', 'both'], '--json']
     const [old, inGroup] = [
-      await run(names[0], '--topic', 'both', '--json'),
-      await run('topic', names[1], '--topic', 'both', '--json')
+      await run(names[0], ...flags),
+      await run('topic', names[1], ...flags)
     ]
     t.match(inGroup, { code: 0, stdout: /"both"/ })
     t.same(inGroup, old)
@@ -252,9 +253,10 @@ t.test('create says where it departs from the defaults, and can accept an existi
   t.hasStrict(await create('a', '--if-not-exists'), { code: 0, stdout: 'topic a exists already\n' })
   await create('d', '--set', 'retention.ms=1h')
   const cases = [
-    ['retention.ms=60m', /^$/],
-    ['retention.ms=2h', /keeps retention.ms=3600000/],
-    ['ringmq.dedup=id', /default of ringmq.dedup; .*topic alter d --set ringmq.dedup=id/]
+    ['retention.ms=60m', 0, /^$/],
+    ['retention.ms=30m', 0, /keeps retention.ms=3600000/],
+    ['retention.ms=2h', 7, /has retention.ms=3600000 instead of 7200000/],
+    ['ringmq.dedup=id', 7, /topic alter d --set ringmq.dedup=id --broker/]
   ] as const
-  for (const [set, stderr] of cases) t.match(await create('d', '--set', set, '--if-not-exists'), { code: 0, stderr })
+  for (const [set, code, stderr] of cases) t.match(await create('d', '--set', set, '--if-not-exists'), { code, stderr })
 })

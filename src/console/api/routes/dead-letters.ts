@@ -105,7 +105,7 @@ async function find (
   context: RouteContext,
   { topic, group }: Pick<RetryNames, 'topic' | 'group'>
 ): Promise<RetryNames> {
-  const names = (await findDeadLetters(context.cluster)).find(names => names.topic === topic && names.group === group)
+  const names = (await findDeadLetters(context.cluster, topic)).find(names => names.group === group)
   const { deadLetters } = names ?? retryNames(topic, group)
   await explainDenial(context, 'Read', 'topic', deadLetters)
   if (names !== undefined) return names

@@ -1,6 +1,6 @@
 /** The endpoints for the cluster, its brokers, and the placement of replicas. */
 import * as v from 'valibot'
-import { doc, dryRun, incomplete, int32, known, page, paging, search, setting, whole } from './common.ts'
+import { byteRate, doc, dryRun, incomplete, int32, known, page, paging, search, setting, whole } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 import { ofPartition } from './topics.ts'
 
@@ -187,8 +187,8 @@ export const rebalance = endpoint({
   body: v.strictObject({
     replicas: doc(v.optional(whole(1, 7)), 'Gives this many replicas to the partitions that have fewer.'),
     throttle: doc(
-      v.optional(whole(0, Number.MAX_SAFE_INTEGER)),
-      'The bytes per second that a broker may send or receive for moves. 0 removes the limit.'
+      v.optional(byteRate),
+      'The bytes per second that a broker may send or receive for moves, such as 50MB. 0 removes the limit.'
     ),
     dryRun
   }),

@@ -1,7 +1,13 @@
 /** The schemas that many endpoints share. Times in responses are milliseconds since 1970. */
 import * as v from 'valibot'
 import { parseIsoMoment } from '../../../base/text/moment.ts'
-import { missingUnit, parseDuration, type Quantity, timeMsMin } from '../../../base/text/units.ts'
+import {
+  missingUnit,
+  parseByteRate,
+  parseDurationWithUnit,
+  type Quantity,
+  timeMsMin
+} from '../../../base/text/units.ts'
 import type { Fields, Shape } from './endpoint.ts'
 
 export const doc = <S extends v.GenericSchema>(schema: S, text: string) => v.pipe(schema, v.description(text))
@@ -84,11 +90,13 @@ export const duration = (limit = '3650d', limitText = limit, quantity?: Quantity
   parsed(
     `a duration with a unit, such as 30s, 30m or 1h (in a body also milliseconds); at most ${limitText}`,
     value => {
-      const ms = typeof value === 'number' || /[a-z]\s*$|^0$/i.test(value) ? parseDuration(value) : undefined
-      return ms !== undefined && ms <= parseDuration(limit)! ? ms : undefined
+      const ms = parseDurationWithUnit(value)
+      return ms !== undefined && ms <= parseDurationWithUnit(limit)! ? ms : undefined
     },
     quantity
   )
+
+export const byteRate = parsed('bytes per second, as a number or with a unit, such as 50MB', parseByteRate)
 
 /** A schema for a message's delay. The topic's maximum delay is enforced by the partition leader, not here. */
 export const messageDelay = duration(undefined, "the topic's ringmq.delay.max, by default 40d")

@@ -17,6 +17,7 @@ import type { Handler, RequestContext } from '../../request-context.ts'
 import type { ThreadAddresses } from '../../thread-addresses.ts'
 import { callForClient } from '../ask-one.ts'
 import { clusterOperations, operationsNotRequested, topicOperations } from '../authorized-operations.ts'
+import { retrySourceKey } from '../../../../protocol/domain/dead-letters.ts'
 import { controllerOf, liveBrokers } from './cluster.ts'
 import { distinctBy } from '../distinct.ts'
 import { respondWithBrokers, seemsUp } from '../doubtful-lookups.ts'
@@ -119,7 +120,7 @@ function describe (exchange: Exchange, request: MetadataRequest, context: Reques
   // Clients give up on a topic that is called unknown, unless they know to ask another broker.
   const canDenyTopics = ready && (!isInDoubt || request.comparesBrokers)
   const described = topics === null
-    ? listedTopics(exchange, context).map(topic => ({
+    ? listedTopics(exchange, context, request.relatedTo).map(topic => ({
       ...describeTopic(exchange, topic, context, threads),
       topicAuthorizedOperations
     }))
@@ -158,8 +159,12 @@ function shownCount ({ session }: Exchange, topic: TopicImage, { gateway }: Requ
   return session.comparesBrokers ? topic.partitions.length : gateway.newPartitions.shownCount(topic)
 }
 
-export function listedTopics (exchange: Exchange, context: RequestContext): TopicImage[] {
-  return [...context.metadata.topics()].filter(topic => shownCount(exchange, topic, context) > 0)
+export function listedTopics (exchange: Exchange, context: RequestContext, relatedTo = ''): TopicImage[] {
+  const source = `${relatedTo}/`
+  return [...context.metadata.topics()].filter(topic =>
+    (topic.name.includes(relatedTo) || topic.config[retrySourceKey]?.startsWith(source) === true) &&
+    shownCount(exchange, topic, context) > 0
+  )
 }
 
 /** @param threads  if given, leaders are reported as individual threads instead of brokers */
