@@ -6,7 +6,7 @@
 import module from 'node:module'
 import { availableParallelism } from 'node:os'
 import { nodeProblem } from '../base/node-version.ts'
-import { isUnderNohup } from './terminal/nohup.ts'
+import { outlivesTerminal } from './terminal/nohup.ts'
 import { applyV8Flags } from './v8-flags.ts'
 
 if (nodeProblem !== undefined) {
@@ -14,7 +14,7 @@ if (nodeProblem !== undefined) {
   process.exit(1)
 }
 
-if (isUnderNohup) process.on('SIGHUP', () => {})
+if (outlivesTerminal) process.on('SIGHUP', () => {})
 
 const args = process.argv.slice(2)
 applyV8Flags(args[0] === 'broker')

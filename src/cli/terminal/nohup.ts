@@ -1,20 +1,12 @@
 /**
- * Recognizes a start by `nohup`. Node.js undoes the ignoring of SIGHUP before any script runs. But GNU's `nohup` leaves
- * another trace: it replaces a terminal on stdin with /dev/null, which it opens only for writing.
+ * Decides whether SIGHUP stops the process. Node.js undoes the ignoring of SIGHUP before any script runs, so `nohup`
+ * would not protect it. But every `nohup` takes the output away from the terminal, and a process that prints to no
+ * terminal has no reason to end with one.
  */
-import { fstatSync, readSync, statSync } from 'node:fs'
+import { isatty } from 'node:tty'
 
-function isStdinUnreadable (): boolean {
-  try {
-    const stdin = fstatSync(0)
-    if (stdin.isCharacterDevice() && stdin.rdev === statSync('/dev/null').rdev) readSync(0, new Uint8Array(1))
-    return false
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EBADF'
-  }
-}
-
-export const isUnderNohup = process.platform !== 'win32' && isStdinUnreadable()
+/** Windows ends the process soon after SIGHUP in any case. */
+export const outlivesTerminal = process.platform !== 'win32' && !isatty(1) && !isatty(2)
 
 /** Whether this signal must not stop the process. */
-export const isIgnored = (signal: NodeJS.Signals): boolean => signal === 'SIGHUP' && isUnderNohup
+export const isIgnored = (signal: NodeJS.Signals): boolean => signal === 'SIGHUP' && outlivesTerminal

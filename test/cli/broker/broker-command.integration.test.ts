@@ -37,20 +37,10 @@ t.test('starts, serves, stops at SIGTERM, and finds everything again', async t =
   t.equal(await third.end('SIGINT'), 0)
 })
 
-t.test('the end of its terminal stops it in order', async t => {
-  const dir = join(t.testdir(), 'data')
-  const broker = startRingmq(['broker', ...quiet, '--data-dir', dir])
-  await broker.until(/consume demo.*\n/)
-  t.ok(existsSync(join(dir, 'meta', 'running')))
-  broker.child.stdout!.destroy()
-  t.equal(await broker.end('SIGHUP'), 0)
-  t.notOk(existsSync(join(dir, 'meta', 'running')))
-})
-
 t.test('under nohup, it outlives its terminal', async t => {
   const dir = join(t.testdir(), 'data')
-  // This is what nohup does with a terminal on stdin.
-  const broker = startRingmq(['broker', ...quiet, '--data-dir', dir], { script: 'exec "$0" "$@" 0>/dev/null' })
+  // Every nohup takes the output away from the terminal, but they differ in what they do with stdin.
+  const broker = startRingmq(['broker', ...quiet, '--data-dir', dir], { script: 'exec "$0" "$@" </dev/null' })
   const banner = await broker.until(/consume demo.*\n/)
   broker.child.kill('SIGHUP')
   t.match(await ringmq(['produce', 'kept', 'safe', '--broker', address(banner)]), { code: 0 })

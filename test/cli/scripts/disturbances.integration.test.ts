@@ -13,7 +13,7 @@ t.test('the table has every command', async t => {
 
 const chosen = {
   'a router that forgets: drop': /^(produce NAME$|jobs put NAME$|jobs reserve|jobs wait|.*--group)/,
-  SIGHUP: /--file|--group/,
+  'SIGHUP without a terminal, and then SIGTERM': /--file|--group/,
   'a closed stdout': /^consume .* earliest/,
   'a long outage that begins during a request': /--delay/
 }

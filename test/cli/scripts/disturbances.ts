@@ -13,7 +13,7 @@ import { runHere } from '../in-process.ts'
 import { startRingmq } from '../kit.ts'
 import type { Waiting } from './lasting-commands.ts'
 
-export const signalCodes = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const
+export const signalCodes = { SIGINT: 130, SIGTERM: 143 } as const
 
 /** A broker that all clients reach through a proxy. */
 export async function openStage (t: Test) {
@@ -93,7 +93,7 @@ const signal = (name: keyof typeof signalCodes, times = 1): Disturbance => ({
     for (let i = 0; i < times; i++) child.kill(name)
     const code = await ended
     // A signal that arrives after the command has ended its work ends the process by itself.
-    if (times === 1 || code !== null) t.equal(code, stopsWithZero && name !== 'SIGHUP' ? 0 : signalCodes[name])
+    if (times === 1 || code !== null) t.equal(code, stopsWithZero ? 0 : signalCodes[name])
     if (fedBy === 'stdin') t.match(stderr(), /stopped; 1 (message|job) is stored/)
     if (line.includes('--group')) t.match(await run(`group describe ${group}`), /Empty/)
   }
@@ -103,7 +103,12 @@ export const disturbances: Readonly<Record<string, Disturbance>> = {
   SIGINT: signal('SIGINT'),
   'SIGINT twice, as under npm': signal('SIGINT', 2),
   SIGTERM: signal('SIGTERM'),
-  SIGHUP: signal('SIGHUP'),
+  'SIGHUP without a terminal, and then SIGTERM': {
+    async run (t, begun) {
+      begun.child.kill('SIGHUP')
+      await signal('SIGTERM').run(t, begun)
+    }
+  },
   'signals while the broker is silent': {
     async run (t, { proxy, child, ended, input, stopsWithZero }) {
       proxy.goSilent()
