@@ -17,7 +17,7 @@ import type { Credentials, RegistryProfile } from './profiles/profile.ts'
 import type { NamedBrokers, ProfileFlags } from './profiles/target.ts'
 import { printNote } from './terminal/output.ts'
 
-/** This file is read if it exists and no --config is given. */
+/** This file is read, except for its `command`, if it exists and no --config is given. */
 export const defaultConfigFile = 'configs/client.json'
 
 export interface ClientFlags extends ProfileFlags {
@@ -45,6 +45,7 @@ export interface ClientFlags extends ProfileFlags {
   readonly committed?: boolean
   readonly json?: boolean
   readonly internal?: boolean
+  readonly yes?: boolean
 }
 
 export function readConfigFile (path: string): ConfigFile {
@@ -75,8 +76,8 @@ export interface Session {
 export const clientConfig = (flags: ClientFlags): ClientConfig => loadConfig(flags).config
 
 function loadConfig (flags: ClientFlags): LoadedClientConfig {
-  const path = flags.config?.findLast(path => !isProperties(path)) ??
-    (existsSync(defaultConfigFile) ? defaultConfigFile : undefined)
+  const named = flags.config?.findLast(path => !isProperties(path))
+  const path = named ?? (existsSync(defaultConfigFile) ? defaultConfigFile : undefined)
   const { broker, log, timeout, topic, partition, message, offset, count, partitions, replicas } = flags
   return loadClient(
     {
@@ -93,7 +94,8 @@ function loadConfig (flags: ClientFlags): LoadedClientConfig {
       replicas
     },
     path === undefined ? undefined : readConfigFile(path),
-    process.env
+    process.env,
+    named !== undefined
   )
 }
 

@@ -90,16 +90,21 @@ export interface LoadedClientConfig {
  * Reads the client's settings. Precedence: flag, environment, file, default.
  *
  * @param flags  the values by setting name; undefined for a flag that was not given
+ * @param isNamed  whether the user has named the file. Otherwise its `command` must not choose a topic or a count.
  * @throws ConfigError
  */
 export function loadClient (
   flags: ClientFlags,
   file: ConfigFile | undefined,
-  environment: Environment
+  environment: Environment,
+  isNamed = true
 ): LoadedClientConfig {
   const problems: string[] = []
   const warnings: string[] = []
   const given = file === undefined ? new Map<string, Given>() : readConfigFile(file, clientSettings, problems, warnings)
+  for (const [name, { key }] of Object.entries(clientSettings)) {
+    if (!isNamed && key.startsWith('command.')) given.delete(name)
+  }
   const fromVariable = environment[brokerVariable]
   if (fromVariable === '' && flags.brokerAddrs === undefined) {
     warnings.push(`${brokerVariable}: empty, so it is ignored`)

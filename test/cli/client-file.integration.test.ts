@@ -80,3 +80,11 @@ t.test('each key', async t => {
     })
   }
 })
+
+t.test('a file that is not named gives the brokers, but no command', async t => {
+  const { address } = await openBroker(t)
+  const command = { type: 'produce', topic: 'orders', partition: 0, message: 'hello', count: 5 }
+  const cwd = t.testdir({ configs: { 'client.json': JSON.stringify({ broker_addrs: [address], command }) } })
+  t.match((await ringmq(['produce', 'orders'], { cwd, input: 'a\n' })).stdout.toString(), /^produced 1 message \(1 B/)
+  t.match(await ringmq(['topic', 'delete'], { cwd }), { code: 2, stderr: /no topic named/ })
+})
