@@ -4,6 +4,7 @@ import type { Cluster } from '../../client/cluster/cluster.ts'
 import { ClosedError } from '../../client/errors/connection-error.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import type { Session } from '../client-session.ts'
+import { CliError, exitCode } from '../failure.ts'
 import { type ConsumeFlags, findRange } from './consume-range.ts'
 import { openDecoder } from './decoding.ts'
 import { MessagePrinter } from './message-printer.ts'
@@ -16,10 +17,7 @@ import { commandLine } from '../command-line.ts'
 /** The interval at which --follow checks for new partitions. */
 const growthMs = 5000
 
-/**
- * Without --follow, the command stops at the end offsets that it saw at its start. The plain format is each message's
- * bytes and one \n, so a file of lines comes back byte for byte (a missing final \n is added).
- */
+/** Without --follow, the command stops at the end offsets that it saw at its start. */
 export async function consume (session: Session, flags: ConsumeFlags): Promise<void> {
   const { config, cluster, logger } = session
   const stop = new AbortController()
@@ -41,7 +39,7 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
     stop.abort()
     cluster.close()
   })
-  let heldCount = 0
+  let [heldCount, isDamaged] = [0, false]
   try {
     for await (const fetched of readBatches(cluster, name, positions, stop.signal, {
       growthMs: flags.follow === true && grows ? growthMs : undefined,
@@ -50,6 +48,7 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
       epochs: group?.epochs
     })) {
       const onDamage = ({ first, last, reason }: DamagedBatch): void => {
+        isDamaged = true
         printNote(
           `skipped unreadable offsets ${first} to ${last} of partition ${fetched.partition}: ${reason}`
         )
@@ -82,6 +81,7 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
   }
   logger?.info({ topic: name, messages: printer.count }, 'messages consumed')
   if (decoder?.failure !== undefined) throw decoder.failure
+  if (isDamaged) throw new CliError('the output lacks the unreadable messages', exitCode.damaged)
   range.search.finish()
   if (heldCount > 0) {
     printNote(

@@ -1,9 +1,7 @@
 /** Works out from the flags what `consume` reads: the partitions, their offset ranges, and the message filter. */
 import { internalTopic } from '../../protocol/domain/internal-topics.ts'
-import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { Cluster, OffsetRange } from '../../client/cluster/cluster.ts'
 import { type Isolation, isolationLevels } from '../../client/cluster/isolation.ts'
-import { keyPartition } from '../../base/encoding/murmur2.ts'
 import { isReached } from '../../client/reader/find-offsets.ts'
 import { cutAt, offsetsFrom } from '../../client/reader/topic-extent.ts'
 import type { ReadPosition, ReceivedMessage } from '../../client/reader/topic-reader.ts'
@@ -13,7 +11,6 @@ import { KeySearch } from './key-search.ts'
 import type { MessageDecoder } from './message-decoder.ts'
 import type { SchemaFlags } from './schema-flags.ts'
 import { newestStarts } from './newest-messages.ts'
-import { printNote } from '../terminal/output.ts'
 import { chosenPartitions, parsePlace } from './positions.ts'
 import { parseMoment, reject } from '../terminal/times.ts'
 
@@ -53,29 +50,9 @@ export async function findRange (
   if (until !== undefined && follow) throw usageError('--until and --follow exclude each other')
   const place = from === undefined ? undefined : parsePlace('--from', from)
   const untilMs = until === undefined ? undefined : Math.max(0, parseMoment('--until', until))
-  const key = flags.key === undefined ? undefined : Buffer.from(flags.key)
   const search = new KeySearch(flags, decoder)
 
-  // With --key, only the key's partition is read, unless the user chooses the partition. A decoded key does not tell
-  // its partition, which depends on the id of its schema too.
-  const isPlaced = key !== undefined && decoder === undefined && flags.partition === undefined && config.partition < 0
-  const ofGroup = isPlaced ? await partitionOfGroup(cluster, name, flags.key!) : []
-  const found = await cluster.topicWithOffsets(
-    name,
-    topic =>
-      isPlaced
-        ? [...new Set([keyPartition(key, topic.partitions.length), ...ofGroup])]
-        : chosenPartitions(topic, config.partition),
-    isolation
-  )
-  const isEvery = found.offsets.size === found.topic.partitions.length
-  if (isPlaced && !isEvery) {
-    printNote(
-      `note: reads only partition ${
-        [...found.offsets.keys()].join(' and ')
-      }, where most clients put this key; --partition -1 reads all`
-    )
-  }
+  const found = await cluster.topicWithOffsets(name, topic => chosenPartitions(topic, config.partition), isolation)
   const ranges = untilMs === undefined ? found.offsets : await cutAt(cluster, name, found.offsets, untilMs)
   const starts = place?.kind === 'time'
     ? await offsetsFrom(cluster, name, ranges, place.ms)
@@ -100,7 +77,7 @@ export async function findRange (
       offset: starts.get(partition)!,
       end: follow ? Infinity : end
     })),
-    grows: isEvery && config.partition < 0,
+    grows: config.partition < 0,
     isolation,
     search,
     isWanted: (message, partition) =>
@@ -109,7 +86,7 @@ export async function findRange (
 }
 
 export function parseIsolation ({ committed = false, isolation }: ConsumeFlags): Isolation {
-  if (isolation === undefined) return committed ? 'read-committed' : 'read-uncommitted'
+  if (isolation === undefined) return 'read-committed'
   // Also accept Kafka's spelling, which has an underscore.
   const level = isolation.replace('_', '-')
   if (!Object.hasOwn(isolationLevels, level)) reject('--isolation', isolation, Object.keys(isolationLevels).join(', '))
@@ -117,20 +94,6 @@ export function parseIsolation ({ committed = false, isolation }: ConsumeFlags):
     throw usageError(`--committed and --isolation ${isolation} exclude each other`)
   }
   return level as Isolation
-}
-
-/**
- * Returns the partition to which an ordered producer sends the message group `name`. Such messages have the group as
- * their key, so --key must search there too. It is empty if none is assigned or the broker returns an error.
- */
-async function partitionOfGroup (cluster: Cluster, topic: string, name: string): Promise<number[]> {
-  const { placedGroups } = await import('../../client/ordered/slot-list.ts')
-  try {
-    return (await placedGroups(cluster, topic, [name])).flatMap(({ partition }) => partition ?? [])
-  } catch (error) {
-    if (error instanceof BrokerError) return []
-    throw error
-  }
 }
 
 async function startOf (

@@ -63,7 +63,8 @@ export class KeySearch {
     if (this.#unjudged === 0) return
     const text = `the search is incomplete: ${plural(this.#unjudged, 'message')} could not be searched`
     if (this.#failure !== undefined) throw new CliError(text, exitCode[this.#failure])
-    printNote(`note: ${text}${this.#decoder === undefined ? `, because ${this.#advice}` : ''}`)
+    if (this.#decoder === undefined) throw new CliError(`${text}, because ${this.#advice}`)
+    printNote(`note: ${text}`)
   }
 
   #warnEarly (reason: string | undefined): void {

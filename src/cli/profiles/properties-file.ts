@@ -12,7 +12,7 @@ const flags = new Map([
   ['compression.type', 'produce --compression'],
   ['group.id', 'consume --group'],
   ['auto.offset.reset', 'consume --from'],
-  ['isolation.level', 'consume --committed'],
+  ['isolation.level', 'consume --isolation'],
   ['client.rack', 'consume --client-rack'],
   ['request.timeout.ms', '--timeout']
 ])

@@ -66,7 +66,7 @@ t.test('the newest messages of all partitions, though markers take up offsets', 
   }
   await sdk.close()
   // A commit returns before its marker is written.
-  await until(async () => (await consume('--topic', 'marked', '--committed')).lines.includes('t5'))
+  await until(async () => (await consume('--topic', 'marked')).lines.includes('t5'))
   t.match(await consume('--topic', 'marked', '--from', '-4', '--isolation', 'read_committed'), {
     code: 0,
     lines: ['t2', 't3', 't4', 't5']
@@ -80,18 +80,12 @@ t.test('the messages of a key', async t => {
     batchOf([], { records: values.map(value => ({ key: value[0]!, value })) })
   await append(client, 'keys', defaultValue, keyed('a1', 'b1', 'a2', 'b2', 'a3', 'b3', 'b4'))
   await append(client, 'keys', other, keyed('a9'))
-  t.match(await consume('--topic', 'keys', '--key', 'a'), {
-    code: 0,
-    lines: ['a1', 'a2', 'a3'],
-    stderr: new RegExp(`^note: reads only partition ${defaultValue}, .*--partition -1 reads all\n$`)
-  })
-  t.match(await consume('--topic', 'keys', '--key', 'a', '--from', '-2'), { code: 0, lines: ['a2', 'a3'] })
-  t.match(await consume('--topic', 'keys', '--key', 'a', '--partition', '-1'), {
-    code: 0,
-    lines: ['a1', 'a2', 'a3', 'a9'],
-    stderr: ''
-  })
-  t.match(await consume('--topic', 'keys', '--key', 'a', '--count', '1'), { code: 0, lines: ['a1'] })
+  const all = await consume('--topic', 'keys', '--key', 'a')
+  t.same(all.lines.toSorted(), ['a1', 'a2', 'a3', 'a9'], 'also where another partitioner has put them')
+  t.equal(all.stderr, '')
+  const inOne = ['--topic', 'keys', '--key', 'a', '--partition', String(defaultValue)]
+  t.match(await consume(...inOne, '--from', '-2'), { code: 0, lines: ['a2', 'a3'] })
+  t.match(await consume(...inOne, '--count', '1'), { code: 0, lines: ['a1'] })
 
   await createTopic(client, 'ordered', 8)
   const sdk = new RingMQ({ brokers: broker.address })

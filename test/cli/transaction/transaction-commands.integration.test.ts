@@ -1,4 +1,4 @@
-/** `ringmq transactions` and `ringmq consume --committed`, with transactions that the test keeps open. */
+/** `ringmq transactions` and `ringmq consume`, with transactions that the test keeps open. */
 import t, { type Test } from 'tap'
 import { TransactionAdmin } from '../../../src/client/admin/transaction-admin.ts'
 import { type Producer, RingMQ } from '../../../src/index.ts'
@@ -67,12 +67,12 @@ t.test('which transaction holds up which partition, and how far', async t => {
     stdout:
       /^billing-1 {2}Ongoing {2}open for \w+ {2}time-out 5m[\s\S]*│ orders │ \d +│ 0 +│ 0 +│ 2 +│ 2 +│[\s\S]*holds up 2 offsets in 1 partition\n[\s\S]*billing-2 [\s\S]*│ 1 +│ 0 +│ 2 +│ 0 +│[\s\S]*┘\nis behind an older transaction in 1 partition, and holds up consumers there when that one has ended\n$/
   })
-  t.equal(await consumed('--committed'), '')
-  t.equal(await consumed(), 'a\na\n')
+  t.equal(await consumed(), '')
+  t.equal(await consumed('--isolation', 'read-uncommitted'), 'a\na\n')
   first.end()
   second.end()
   await Promise.all([first.ended, second.ended])
-  t.equal(await consumed('--committed'), 'a\na\n')
+  t.equal(await consumed(), 'a\na\n')
   t.match(await run(t, 'transactions', 'list', '--all'), { code: 0, stdout: /│ billing-1 +│ CompleteCommit │ - / })
 })
 
@@ -88,7 +88,7 @@ t.test('abort: readers go on, and the producer is told and lives on', async t =>
   await producer.transaction(async tx => {
     await tx.send({ topic: 'orders', key: 'a', value: 'c' })
   })
-  t.equal(await consumed('--committed'), 'a\na\nc\n')
+  t.equal(await consumed(), 'a\na\nc\n')
   t.match(await run(t, 'transactions', 'abort', '--id', 'aborted'), {
     code: 7,
     stderr: /^ringmq: aborted has no open transaction; the last one was committed\n$/
@@ -138,17 +138,17 @@ t.test('a deleted topic is called so, and a long id is cut in the list', async t
   await t.resolves(Promise.all(held.map(async ({ ended }) => await ended)), 'the commit succeeds all the same')
 })
 
-t.test('consume --committed says when it has ended at an open transaction', async t => {
+t.test('consume says when it has ended at an open transaction', async t => {
   const { end, ended } = await hold(client.producer({ transactionalId: 'slow' }), 'letters', 'a')
-  t.match(await run(t, 'consume', '--topic', 'letters', '--committed'), {
+  t.match(await run(t, 'consume', '--topic', 'letters'), {
     code: 0,
     stdout: /^$/,
     stderr: /^note: an open transaction holds up further messages in 1 partition; see .*transactions list letters/
   })
   end()
   await ended
-  await until(async () => (await run(t, 'consume', '--topic', 'letters', '--committed')).stdout === 'a\n')
-  t.equal((await run(t, 'consume', '--topic', 'letters', '--committed')).stderr, '')
+  await until(async () => (await run(t, 'consume', '--topic', 'letters')).stdout === 'a\n')
+  t.equal((await run(t, 'consume', '--topic', 'letters')).stderr, '')
 })
 
 t.test('mistakes', async t => {
