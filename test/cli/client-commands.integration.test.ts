@@ -115,7 +115,7 @@ t.test("the original's spellings", async t => {
   t.equal(consumed.stdout.toString(), 'from file\nfrom file\nflag\n')
 })
 
-t.test('lines come back byte for byte', async t => {
+t.test('with --raw, lines come back byte for byte', async t => {
   const bytes = Buffer.concat([
     Buffer.from('one\r\n\n\n'),
     Buffer.from([0, 255, 254, 10]),
@@ -126,20 +126,13 @@ t.test('lines come back byte for byte', async t => {
   for (
     const [name, args, input] of [
       ['file', ['--file', file], ''],
-      ['stdin', [], bytes],
+      ['stdin', ['--file', '-'], bytes],
       ['zstd', ['--file', file, '--compression', 'zstd'], '']
     ] as const
   ) {
-    t.match(await ringmq(['produce', '--topic', name, ...args, ...at], { input }), {
-      code: 0,
-      stderr: /^note: the lines end as on Windows, .*\n$/
-    }, name)
+    t.match(await ringmq(['produce', '--topic', name, '--raw', ...args, ...at], { input }), { code: 0 }, name)
     t.ok((await ringmq(['consume', '--topic', name, ...at])).stdout.equals(bytes), name)
   }
-  const marked = await ringmq(['produce', '--topic', 'marked', ...at], {
-    input: Buffer.from('\ufeffa\nb\n', 'utf16le')
-  })
-  t.match(marked, { code: 2, stderr: /the input is UTF-16, .*iconv/ })
   await ringmq(['produce', '--topic', 'unended', ...at], { input: 'a\nb' })
   t.equal((await ringmq(['consume', '--topic', 'unended', ...at])).stdout.toString(), 'a\nb\n')
   const values = (await ringmq(['consume', '--topic', 'file', '--count', '4', '--json', ...at])).stdout.toString()

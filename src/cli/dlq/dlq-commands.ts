@@ -19,6 +19,7 @@ import { type SchemaFlags, usesSchemas } from '../messages/schema-flags.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine, shellWord } from '../command-line.ts'
+import { confirm } from '../terminal/confirm.ts'
 
 export interface DlqFlags extends ClientFlags, SchemaFlags {
   readonly group?: string
@@ -138,6 +139,9 @@ export async function settleDeadLetters (
   const decoder = await openDecoder(session, names.topic, flags)
   const search = new KeySearch({ key }, decoder)
   const isChosen = withKey(passes, search)
+  if (settlement === 'drop' && ids.length === 0) {
+    await confirm(session, flags, `delete all ${all ? '' : 'matching '}dead letters${selectionText(names)}`)
+  }
   const count = await new DeadLetterBox(clientOn(session.cluster), names).settle(settlement, isChosen)
   if (flags.json === true) {
     printJson({ topic: names.topic, group: names.group, [settlement === 'redrive' ? 'redriven' : 'dropped']: count })

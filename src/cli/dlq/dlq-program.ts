@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { addClientGroup } from '../client-command.ts'
 import { addSchemaFlags } from '../messages/schema-flags.ts'
+import { yesOption } from '../terminal/confirm.ts'
 
 export function addDlqCommands (program: Command): void {
   const add = addClientGroup(
@@ -50,4 +51,5 @@ export function addDlqCommands (program: Command): void {
   ))
     .option(...topicOption)
     .option('--all', 'all dead letters of the topic and group')
+    .option(...yesOption)
 }

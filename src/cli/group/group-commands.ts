@@ -15,6 +15,7 @@ import { parseTarget, parseTopic, type TargetFlags, type TopicChoice } from './o
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine, shellWord } from '../command-line.ts'
+import { confirm } from '../terminal/confirm.ts'
 
 export interface GroupFlags extends Omit<ClientFlags, 'topic'>, TargetFlags {
   readonly group?: readonly string[]
@@ -166,6 +167,8 @@ export async function deleteGroup (session: Session, flags: GroupFlags): Promise
   const choices = flags.topic?.map(parseTopic)
   const admin = new GroupAdmin(session.cluster)
   const group = await findGroup(session, admin, name)
+  const scope = flags.topic?.join(' and ') ?? 'all its topics'
+  await confirm(session, flags, `make group ${name} forget which messages of ${scope} it has yet to read`)
   if (choices !== undefined) return printResult(flags, await deleteOffsets(session, admin, group, choices))
   requireNoMembers(session, group, 'delete it')
   await withoutMembers(session, name, 'delete it', () => admin.delete(name))

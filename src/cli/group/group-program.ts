@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { addClientGroup } from '../client-command.ts'
 import { collect } from '../command.ts'
+import { yesOption } from '../terminal/confirm.ts'
 
 export function addGroupCommands (program: Command): void {
   const add = addClientGroup(
@@ -94,4 +95,5 @@ export function addGroupCommands (program: Command): void {
       'delete only the committed offsets of this topic, or of TOPIC:0,1,2; repeat it for more',
       collect
     )
+    .option(...yesOption)
 }

@@ -5,6 +5,8 @@ import { recordStates } from '../../protocol/domain/record-states.ts'
 import { addClientCommand, type ClientRun } from '../client-command.ts'
 import type { JobsFlags } from './job-arguments.ts'
 import { addOptionFlags } from './option-flags.ts'
+import { yesOption } from '../terminal/confirm.ts'
+import { rawOption } from '../terminal/input.ts'
 
 const commands = async (): Promise<typeof import('./jobs-commands.ts')> => await import('./jobs-commands.ts')
 const lists = async (): Promise<typeof import('./jobs-list-command.ts')> => await import('./jobs-list-command.ts')
@@ -41,11 +43,9 @@ export function addJobsCommands (program: Command): void {
     async (session, flags, [tube, body]) =>
       await (await import('./jobs-put-command.ts')).putJobs(session, flags, tube!, body)
   )
-    .option(
-      '--file <file>',
-      'put each line of a file as a job, without its line ending; empty lines at the end are ignored'
-    )
-    .option('--whole', 'the whole file or stdin is one job, byte for byte')
+    .option('--file <file>', 'put each line of a file, or of stdin for -, as a job')
+    .option('--whole', 'the whole file or stdin is one job')
+    .option(...rawOption)
     .option('--priority <n>', 'the job with the smallest number goes first (default: 1024)')
     .option('--delay <duration>', 'delay before the job is ready, such as 90s, 30m or P1D')
     .option('--ttr <duration>', 'time to run: how long a worker may hold the job before it is released (default: 60s)')
@@ -165,6 +165,7 @@ export function addJobsCommands (program: Command): void {
   )
     .option('--state <state>', 'only jobs that are ready, delayed, blocked, buried or failed; failed includes buried')
     .option(...keyOption)
+    .option(...yesOption)
     .addHelpText('after', "\nThe jobs' flows are cancelled too. Running jobs, results, schedules and limits stay.")
   add('kick <tube...>', 'make the buried jobs of tubes ready again', [
     'kick emails',

@@ -8,14 +8,7 @@ import { headerNames, type IdPlace, type Part } from '../../console/schemas/wire
 import type { Session } from '../client-session.ts'
 import { usageError } from '../failure.ts'
 import { printNote } from '../terminal/output.ts'
-import {
-  continuesOnNextLine,
-  encoded,
-  type Envelope,
-  oneLineAdvice,
-  type ParseLine,
-  type ProduceFlags
-} from './produce-input.ts'
+import { encoded, type Envelope, type ParseLine, type ProduceFlags } from './produce-input.ts'
 import { readSchemaFile } from './schema-files.ts'
 import { failureOf, openRegistry, registryAdvice } from './schema-sources.ts'
 
@@ -30,7 +23,6 @@ export async function openEncoder (
 ): Promise<[Envelope, ParseLine | undefined]> {
   const problem = flagProblem(flags)
   if (problem !== undefined) throw usageError(problem)
-  noteIdleFlags(flags)
   const { subject, subjectVersion, messageType } = flags
   const [registry, file] = [openRegistry(session, flags), await readSchemaFile(flags)]
   const headers = [...plain.headers]
@@ -40,7 +32,7 @@ export async function openEncoder (
       throw failureOf(error, `subject ${choice.subject} cannot be used`)
     })
     if (encoder.format === 'json' && choice.messageType !== undefined) {
-      printNote('note: --message-type is ignored, because a JSON Schema has no message types')
+      throw usageError('a JSON Schema has no message types; leave out --message-type')
     }
     const isSent = part === 'key' || flags.tombstone !== true
     if (encoder.header !== undefined && isSent) headers.push({ key: headerNames[part], value: encoder.header })
@@ -62,9 +54,7 @@ export async function openEncoder (
   const parse: ParseLine | undefined = encode && ((line, at, envelope) => {
     try {
       if (!isUtf8(line)) throw new CodecError('it is not UTF-8')
-      const json = utf8.decode(line)
-      if (continuesOnNextLine(json)) throw new CodecError(oneLineAdvice)
-      return [encode(json), envelope]
+      return [encode(utf8.decode(line)), envelope]
     } catch (error) {
       const place = at.line === at.message ? '' : ` on line ${at.line}`
       throw failureOf(error, `message ${at.message}${place} does not fit ${subject ?? file!.codec.name}`)
@@ -80,32 +70,35 @@ export async function openEncoder (
   return [{ ...plain, key, ...encoded(headers) }, parse]
 }
 
-/** Warns of plain bytes for a topic that has a subject. Sending them needs no registry, so its failures are ignored. */
-export async function notePlainParts (session: Session, flags: ProduceFlags, hasPlainKey: boolean): Promise<void> {
-  const note = async (part: Part, flag: string): Promise<void> => {
-    const subject = await openRegistry(session, flags)?.subjectOf(session.config.topic, part, adviceWaitMs)
-    if (subject) printNote(`note: consumers may fail on a ${part} without its schema; use ${flag} ${subject}`)
+/** Refuses plain bytes for a topic that has a subject. Sending them needs no registry, so its failures are ignored. */
+export async function checkPlainParts (session: Session, flags: ProduceFlags, hasPlainKey: boolean): Promise<void> {
+  const { keySubject, subject, schema, tombstone, fromJson, fromCsv, raw } = flags
+  const adviceFor = async (part: Part, flag: string): Promise<string | undefined> => {
+    const found = await openRegistry(session, flags)?.subjectOf(session.config.topic, part, adviceWaitMs)
+    return found ? `${flag} ${found}` : undefined
   }
-  await Promise.allSettled([
-    hasPlainKey && flags.keySubject === undefined && note('key', '--key-subject'),
-    (flags.subject ?? flags.tombstone ?? flags.fromJson) === undefined && note('value', '--subject')
+  const outcomes = await Promise.allSettled([
+    hasPlainKey && (keySubject ?? raw) === undefined && adviceFor('key', '--key-subject'),
+    (subject ?? schema ?? tombstone ?? fromJson ?? fromCsv ?? raw) === undefined && adviceFor('value', '--subject')
   ])
-}
-
-function noteIdleFlags ({ subject, subjectVersion, schema, messageType, tombstone }: ProduceFlags): void {
-  if (tombstone !== true && (subject ?? schema) !== undefined) return
-  const ofValues = { '--schema': schema, '--message-type': messageType, '--subject-version': subjectVersion }
-  for (const [flag, value] of Object.entries(ofValues)) {
-    if (value !== undefined) printNote(`note: ${flag} is ignored, because it is for values, and no value is encoded`)
-  }
+  const advice = outcomes.flatMap(outcome => (outcome.status === 'fulfilled' && outcome.value) || [])
+  if (advice.length === 0) return
+  throw usageError(`the topic's consumers expect a schema; use ${advice.join(' and ')}, or --raw to send plain bytes`)
 }
 
 function flagProblem (
-  { subject, subjectVersion, keySubject, schema, key, fromJson, schemaIdIn }: ProduceFlags
+  { subject, subjectVersion, keySubject, schema, key, fromJson, fromCsv, schemaIdIn, messageType, tombstone }:
+    ProduceFlags
 ): string | undefined {
   if ((subject ?? schema ?? keySubject) === undefined) return 'name the schema with --subject or --schema'
   if (subject !== undefined && schema !== undefined) return '--subject and --schema exclude each other'
-  if (fromJson === true) return '--from-json sends bytes unchanged, so it excludes subjects and --schema'
+  if ((fromJson ?? fromCsv) === true) return '--from-json and --from-csv send bytes unchanged, so they take no schema'
+  if (tombstone === true && (schema ?? messageType ?? subjectVersion) !== undefined) {
+    return 'a tombstone has no value; leave out --schema, --message-type and --subject-version'
+  }
+  if (messageType !== undefined && (subject ?? schema) === undefined) {
+    return '--message-type needs --subject or --schema'
+  }
   if (schemaIdIn !== undefined && (!(subject ?? keySubject) || !/^(prefix|header)$/.test(schemaIdIn))) {
     return '--schema-id-in needs a subject, and is either prefix or header'
   }

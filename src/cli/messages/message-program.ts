@@ -2,6 +2,7 @@
 import { type Command, Option } from 'commander'
 import { addClientCommand, refuseIdle } from '../client-command.ts'
 import { collect } from '../command.ts'
+import { rawOption } from '../terminal/input.ts'
 import type { ConsumeFlags } from './consume-range.ts'
 import type { ProduceFlags } from './produce-input.ts'
 import { addSchemaFlags } from './schema-flags.ts'
@@ -15,18 +16,24 @@ export function addMessageCommands (program: Command): void {
       'produce demo hello --count 5',
       'produce demo paid --key anna --header source=web',
       'produce demo --file app.log --compression zstd',
-      'produce demo < app.log'
+      'produce demo --whole < order.json'
     ],
     async (session, flags) => await (await import('./produce-command.ts')).produce(session, flags)
   )
     .option('--count <n>', 'how often to write the text, or the maximum number of lines')
     .option('--partition <index>', 'partition of every message')
-    .option('--file <file>', 'write each line of a file as a message, without its \\n')
+    .option('--file <file>', 'write each line of a file, or of stdin for -, as a message')
+    .option('--whole', 'the whole file or stdin is one message')
+    .option(...rawOption)
     .option('--key <text>', 'key of every message: all go to the same partition')
     .option('--header <name=value>', 'a header of every message; repeat it for more', collect)
     .option('--idempotency-key <key>', 'store the text only once; needs a topic with ringmq.dedup=id')
     .option('--timestamp <time>', 'timestamp of every message, such as 2026-12-31T18:00:00Z (default: now)')
-    .option('--from-json', 'each line has a key, value, headers and timestamp, as consume --json prints them')
+    .option(
+      '--from-json',
+      "each line has a key, value, headers and timestamp, as in consume --json or the console's export"
+    )
+    .option('--from-csv', "the input is the console's export in CSV")
     .option('--delay <duration>', 'deliver the messages after a delay such as 90s or 30m')
     .option('--key-hash <hash>', 'how keys choose partitions: murmur2 as in Java (default), or crc32 as in librdkafka')
     .option('--message-group <name>', 'write ordered messages, whose group keeps its partition when more are added')
@@ -55,18 +62,15 @@ export function addMessageCommands (program: Command): void {
     .option('--until <time>', 'stop before the first message at or after this time')
     .option('--key <text>', 'only messages with this key')
     .option('--follow', 'keep reading as messages arrive, until Ctrl-C')
-    .option('--committed', 'skip aborted transactions, and stop at the first open one, as the SDK does by default')
-    .addOption(new Option('--isolation <level>').hideHelp())
+    .option(
+      '--isolation <level>',
+      'read-uncommitted also prints aborted and open transactions (default: read-committed)'
+    )
+    .addOption(new Option('--committed').hideHelp())
     .addOption(new Option('--offset <value>').hideHelp())
     .option('--client-rack <name>', 'read from replicas in this rack, if the brokers have enable_follower_read')
     .option('--with-keys', 'print the key and a tab before each value, and a tombstone as its key alone')
-    .addHelpText(
-      'after',
-      '\nEach message is printed as its bytes and \\n: ' +
-        'a file of lines that was produced comes back byte for byte; one whose last line lacks its \\n gains it.' +
-        "\n--key reads only the partitions that RingMQ and Kafka's Java client choose for the key. " +
-        'Others, such as kcat, may choose another one: --partition -1 reads all.'
-    )
+    .addHelpText('after', '\nEach message is printed as its bytes and \\n. To copy messages, use --json.')
   for (const name of ['timestamp', 'compression']) refuseIdle(produce, name, 'with --delay', flags => 'delay' in flags)
   refuseIdle(produce, 'key-hash', 'with --partition', flags => Number(flags['partition']) >= 0)
   addSchemaFlags(produce, 'encode')

@@ -1,26 +1,29 @@
-/** `produce` sends one text N times, or each line of a file or of stdin as a message, byte for byte. */
+/** `produce` sends one text N times, or each line of a file or of stdin as a message. */
 import { systemClock } from '../../base/clock.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { TopicRouter } from '../../client/cluster/topic-router.ts'
-import { duplicatesProblem, explainMissingTopic } from '../../client/producer/message-ids.ts'
+import { duplicatesProblem, explainMissingTopic, hasDelayHeader } from '../../client/producer/message-ids.ts'
 import { MessageTooLargeError } from '../../client/errors/message-too-large.ts'
 import { TopicWriter } from '../../client/producer/topic-writer.ts'
 import { settingVariable } from '../../config/config.ts'
 import { placeOf, requireTopic, type Session } from '../client-session.ts'
 import { CliError, describeFailure, exitCode, notFoundError, usageError } from '../failure.ts'
-import { checkLines, type InputFile, openFile, readInput } from '../terminal/input.ts'
-import { LineSplitter } from '../terminal/lines.ts'
+import { type Line, readLines, readWhole } from '../terminal/bodies.ts'
+import { groupHeaders } from '../terminal/headers.ts'
+import { checkInputFlags, type InputFile, openFile, readInput } from '../terminal/input.ts'
 import { printNote, printResult } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { plural } from '../terminal/table.ts'
+import { csvAsJson, oldestFirst } from './exported-lines.ts'
 import { parseAcks, parseCompression, parseKeyHash } from './produce-arguments.ts'
 import { type Envelope, envelopeOf, jsonLineParser, type ParseLine, type ProduceFlags } from './produce-input.ts'
 import type { ProducerSink, SinkOptions } from './producer-sink.ts'
 import { usesSchemas } from './schema-flags.ts'
-import { dayOf, parseSpan } from '../terminal/times.ts'
+import { parseSpan } from '../terminal/times.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
 
-const lineBytesMax = 64 * 2 ** 20
+/** The limit of a line, or of the input with --whole. */
+const bytesMax = 64 * 2 ** 20
 
 type Writer = TopicWriter | ProducerSink
 
@@ -29,21 +32,25 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
   const topic = requireTopic(config)
   const compression = parseCompression(flags.compression ?? 'none')
   const acks = parseAcks(flags.acks ?? 'all')
-  if (flags.file !== undefined && flags.message !== undefined) {
-    throw usageError('a message text and --file exclude each other')
-  }
+  const { whole = false, fromJson = false, fromCsv = false } = flags
+  checkInputFlags(flags.message, flags)
   const isTombstone = flags.tombstone === true
-  if (isTombstone && (flags.key === undefined || (flags.file ?? flags.message) !== undefined)) {
-    throw usageError('--tombstone needs --key, and excludes a message text and --file')
+  const hasInput = flags.file !== undefined || whole || fromCsv
+  if (isTombstone && (flags.key === undefined || flags.message !== undefined || hasInput || fromJson)) {
+    throw usageError('--tombstone needs --key, and excludes a message text and other input')
   }
-  const file = flags.file === undefined ? undefined : openFile(flags.file)
-  const hasText = file === undefined && (isTombstone || config.message !== '' || flags.message !== undefined)
-  if (flags.idempotencyKey !== undefined && !hasText) {
-    throw usageError('--idempotency-key names one message, so it needs a text instead of lines')
+  if (fromCsv && (flags.message !== undefined || whole || fromJson)) {
+    throw usageError('--from-csv excludes a message text, --whole and --from-json')
   }
+  const file = openFile(flags.file)
+  const hasText = !hasInput && (isTombstone || config.message !== '' || flags.message !== undefined)
   const plain = envelopeOf(flags)
   if (flags.idempotencyKey !== undefined) {
-    if (flags.delay !== undefined) {
+    if (!(hasText || whole) || fromJson) {
+      throw usageError('--idempotency-key names one message, so it needs a text or --whole, and excludes --from-json')
+    }
+    const headers = groupHeaders(plain.headers.map(({ key, value }) => [key, value]))
+    if (flags.delay !== undefined || hasDelayHeader({ topic, value: null, headers })) {
       throw usageError(
         'ringmq.dedup drops no delayed message; instead of --idempotency-key, use delay send --delay-name'
       )
@@ -56,10 +63,10 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
   }
   const [envelope, parse] = usesSchemas(flags)
     ? await (await import('./message-encoder.ts')).openEncoder(session, flags, plain)
-    : [plain, flags.fromJson === true ? jsonLineParser() : undefined]
+    : [plain, fromJson || fromCsv ? jsonLineParser() : undefined]
   if (flags.schemaRegistryUrl ?? session.registry ?? process.env[settingVariable('schemaRegistryUrl')]) {
-    const { notePlainParts } = await import('./message-encoder.ts')
-    await notePlainParts(session, flags, plain.key !== null && envelope.key === plain.key)
+    const { checkPlainParts } = await import('./message-encoder.ts')
+    await checkPlainParts(session, flags, plain.key !== null && envelope.key === plain.key)
   }
   const startedMs = systemClock.monotonicMs()
   const failure = new AbortController()
@@ -80,15 +87,18 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
   const stop = new StopSignal()
   try {
     if (hasText) await sendText(isTombstone ? null : Buffer.from(config.message), sender, config.count, stop.signal)
-    else if (file?.isPipe === false) await sendFile(file, sender, config.count, stop.signal)
-    else await sendPipe(file, writer, sender, config.count, AbortSignal.any([stop.signal, failure.signal]))
+    else if (whole) {
+      const input = readInput(file, stop.signal, 'all lines are one message')
+      await sendText(await readWhole(input, { ...flags, bytesMax }), sender, config.count, stop.signal)
+    } else if (file?.isPipe === false) await sendFile(file, flags, sender, config.count, stop.signal)
+    else await sendPipe(file, flags, sender, config.count, AbortSignal.any([stop.signal, failure.signal]))
     await writer.flush()
     if (stop.code !== undefined) throw new CliError('stopped', stop.code)
   } catch (error) {
     // Send what the writer has already accepted, so that the error can say at which input line to resume.
     await writer.flush().catch(() => {})
     await writer.settle()
-    const unit = hasText ? undefined : sender.blankLines === 0 ? 'line' : 'non-blank line'
+    const unit = hasText || whole || fromCsv ? undefined : sender.unit
     const { text, code } = stop.code !== undefined
       ? { text: 'stopped', code: stop.code }
       : describe(error, writer, isLasting ? session.lastingCluster() : cluster, config, unit)
@@ -113,8 +123,6 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
         : `; last offset by partition: ${offsets.slice(0, 10).join(' ')}${offsets.length > 10 ? ' …' : ''}`),
     { topic, messages, bytes, duplicates, lastOffsets: Object.fromEntries(writer.lastOffsets) }
   )
-  // A delayed message gets its timestamp when it is delivered.
-  if (flags.delay === undefined) noteSeconds(sender.oldestMs)
   if (duplicates > 0) {
     printNote(
       `note: ${duplicates} of them ${duplicates === 1 ? 'was a duplicate' : 'were duplicates'} and left out, ` +
@@ -187,31 +195,33 @@ async function sendText (value: Buffer | null, sender: Sender, count: number, si
 
 async function sendFile (
   file: InputFile,
+  flags: ProduceFlags,
   sender: Sender,
   count: number,
   signal: AbortSignal
 ): Promise<void> {
   const bar = await showProgress('{bar} {percentage}%  {value}/{total} MiB  {eta_formatted} left', toMib(file.bytes))
-  try {
-    await sendLines(readInput(file, signal), sender, count, bytesRead => bar?.update(toMib(bytesRead)))
-  } finally {
-    bar?.stop()
+  async function* input (): AsyncGenerator<Buffer> {
+    let bytesRead = 0
+    for await (const chunk of readInput(file, signal, '')) {
+      yield chunk
+      bar?.update(toMib(bytesRead += chunk.length))
+    }
   }
+  await sendLines(input(), flags, sender, count).finally(() => bar?.stop())
 }
 
 /** Throws the signal's reason as soon as it is aborted, because the next line may not come for hours. */
 async function sendPipe (
   file: InputFile | undefined,
-  writer: Writer,
+  flags: ProduceFlags,
   sender: Sender,
   count: number,
   signal: AbortSignal
 ): Promise<void> {
-  if (file === undefined && process.stdin.isTTY) console.error('one message per line; Ctrl-D ends')
+  const input = readInput(file, signal, 'one message per line')
   // A user may be typing, so each chunk is sent before the next one is read.
-  await sendLines(readInput(file, signal), sender, count, () => {
-    if (writer instanceof TopicWriter) writer.push()
-  }).catch((error: unknown) => {
+  await sendLines(input, flags, sender, count, () => sender.push()).catch((error: unknown) => {
     signal.throwIfAborted()
     throw error
   })
@@ -225,9 +235,9 @@ class Sender {
   nowMs = systemClock.wallMs()
   messages = 0
   bytes = 0
-  blankLines = 0
-  /** The oldest timestamp that the input or a flag has given. */
-  oldestMs = Infinity
+  /** What the messages count in the input, or undefined if they are sent in another order. */
+  unit: 'line' | 'non-blank line' | undefined = 'line'
+  #line = 0
 
   constructor (writer: Writer, envelope: Envelope, parse: ParseLine | undefined) {
     this.#writer = writer
@@ -239,17 +249,21 @@ class Sender {
     return this.#parse !== undefined
   }
 
-  /** Passes over a blank line between JSON. In plain input it is a message. */
-  offerLine (line: Buffer): boolean {
-    if (!this.parsesLines || !isBlank(line)) return this.offer(line)
-    this.blankLines++
-    return true
+  offerLine ({ bytes, number }: Line): boolean {
+    if (number < this.#line) this.unit = undefined
+    else if (number !== this.messages + 1) this.unit &&= 'non-blank line'
+    this.#line = number
+    return this.offer(bytes)
   }
 
   offer (line: Uint8Array | null): boolean {
     if (this.#parse === undefined || line === null) return this.#offer(line, this.#envelope)
     const message = this.messages + 1
-    return this.#offer(...this.#parse(line, { line: message + this.blankLines, message }, this.#envelope))
+    return this.#offer(...this.#parse(line, { line: this.#line || message, message }, this.#envelope))
+  }
+
+  push (): void {
+    if (this.#writer instanceof TopicWriter) this.#writer.push()
   }
 
   #offer (value: Uint8Array | null, envelope: Envelope): boolean {
@@ -258,7 +272,6 @@ class Sender {
       : this.#writer.offer(value, envelope)
     if (!isTaken) return false
     this.messages++
-    if (envelope.timestamp !== undefined) this.oldestMs = Math.min(this.oldestMs, envelope.timestamp)
     this.bytes += value?.length ?? 0
     return true
   }
@@ -270,43 +283,24 @@ class Sender {
   }
 }
 
-/** Sends each line of `input`, including a last one without \n. It stops after `count` lines, unless negative. */
+/** Sends each line of `input`. It stops after `count` messages, unless that is negative. */
 async function sendLines (
   input: AsyncIterable<Buffer>,
+  { raw = false, fromJson = false, fromCsv = false }: ProduceFlags,
   sender: Sender,
   count: number,
-  afterChunk: (bytesRead: number) => void
+  afterChunk?: () => void
 ): Promise<void> {
-  const splitter = new LineSplitter(lineBytesMax)
-  const linesMax = count < 0 ? Infinity : count
-  let bytesRead = 0
-  if (linesMax === 0) return
-  for await (const chunk of input) {
+  if (count === 0) return
+  const lines = readLines(input, { bytesMax, raw: raw || fromCsv, isParsed: sender.parsesLines })
+  for await (const batch of fromCsv ? oldestFirst(csvAsJson(lines)) : fromJson ? oldestFirst(lines) : lines) {
     sender.nowMs = systemClock.wallMs()
-    if (bytesRead === 0) checkLines(chunk, sender.parsesLines)
-    for (const line of splitter.lines(chunk)) {
-      if (!sender.offerLine(line)) await sender.waitAndOffer(line)
-      if (sender.messages >= linesMax) return
+    for (const line of batch) {
+      if (!sender.offerLine(line)) await sender.waitAndOffer(line.bytes)
+      if (sender.messages === count) return
     }
-    bytesRead += chunk.length
-    afterChunk(bytesRead)
+    afterChunk?.()
   }
-  const last = splitter.last()
-  if (last !== undefined && !sender.offerLine(last)) await sender.waitAndOffer(last)
 }
-
-/** The pattern's white space includes the byte-order mark. The first test spares most lines their decoding. */
-const isBlank = (line: Buffer): boolean => !line.some(isVisibleAscii) && /^\s*$/.test(line.toString())
-
-const isVisibleAscii = (byte: number): boolean => byte > 0x20 && byte < 0x7f
 
 const toMib = (bytes: number): number => Math.round(bytes / 2 ** 20 * 10) / 10
-
-/** As milliseconds, this is in 1973. As seconds, it is beyond any likely date. */
-const secondsMax = 1e11
-
-function noteSeconds (oldestMs: number): void {
-  if (oldestMs > 0 && oldestMs < secondsMax) {
-    printNote(`note: the timestamp ${oldestMs} means ${dayOf(oldestMs)}, because it counts milliseconds, not seconds`)
-  }
-}

@@ -1,19 +1,25 @@
 /** Turns the flags of `produce` and each line of its input into a message. */
+import { JsonText, parseKeeping } from '../../base/text/json-text.ts'
 import { HeaderBlock } from '../../client/producer/header-block.ts'
+import { idHeader } from '../../client/producer/message-ids.ts'
 import { isDelayHeader } from '../../protocol/domain/delay-headers.ts'
 import type { RecordHeader } from '../../protocol/record/records.ts'
 import type { ClientFlags } from '../client-session.ts'
 import { usageError } from '../failure.ts'
+import { checkIdempotencyKey } from '../jobs/job-arguments.ts'
 import { parseHeader } from '../terminal/headers.ts'
+import type { InputFlags } from '../terminal/input.ts'
 import { printNote } from '../terminal/output.ts'
-import { parseMoment, reject } from '../terminal/times.ts'
+import { dayOf, parseMoment, reject } from '../terminal/times.ts'
+import { isCsvHead } from './exported-lines.ts'
 import type { SchemaFlags } from './schema-flags.ts'
 import { parseIsoMoment } from '../../base/text/moment.ts'
 
-export interface ProduceFlags extends ClientFlags, SchemaFlags {
+export interface ProduceFlags extends ClientFlags, SchemaFlags, InputFlags {
   readonly header?: readonly string[]
   readonly timestamp?: string
   readonly fromJson?: boolean
+  readonly fromCsv?: boolean
   readonly idempotencyKey?: string
   readonly delay?: string
   readonly messageGroup?: string
@@ -42,6 +48,8 @@ export type ParseLine = (line: Uint8Array, at: Position, flags: Envelope) => [Ui
 const jsonFields = ['key', 'keyBase64', 'value', 'valueBase64', 'headers', 'timestamp', 'topic', 'partition', 'offset']
 /** The fields that `--decode` adds. They are ignored too, so that a copy has the original bytes. */
 const decodedField = /^(key|value)(Decoded|Rest|Schema|DecodeError|DecodeWarning)$/
+/** As milliseconds, this is in 1973. As seconds, it is beyond any likely date. */
+const secondsMax = 1e11
 
 /** @throws CliError */
 export function envelopeOf (
@@ -49,7 +57,8 @@ export function envelopeOf (
 ): Envelope {
   const headers = header.map(parseHeader)
   if (idempotencyKey !== undefined) {
-    headers.push(['ringmq-id', idempotencyKey])
+    if (headers.some(([name]) => name === idHeader)) throw usageError(`--idempotency-key sets the header ${idHeader}`)
+    headers.push([idHeader, checkIdempotencyKey('--idempotency-key', idempotencyKey)])
     // Duplicates are detected per partition. Without a key or message group, a resend could go to another partition.
     if (messageGroup === undefined) key ??= idempotencyKey
   }
@@ -66,27 +75,20 @@ function parseTimestamp (text: string): number {
   return ms >= 0 ? ms : reject('--timestamp', text, allowed)
 }
 
-export const oneLineAdvice = 'the JSON of each message must be on one line, without a comma at its end; ' +
-  "use jq -c, or jq -c '.[]' for a list of them"
-
-/** Whether the line is a part of indented JSON. No whole JSON text ends with one of these characters. */
-export const continuesOnNextLine = (line: string): boolean => /[[{,]/.test(line.trimEnd().slice(-1))
-
 export function jsonLineParser (): ParseLine {
   let isNoted = false
   const onDecoded = (): void => {
     if (isNoted) return
     isNoted = true
     printNote(
-      'note: --from-json sends the original bytes, and ignores keyDecoded and valueDecoded; ' +
-        'send an edited value with --subject'
+      'note: the original bytes are sent, and not their decoded form; send an edited value with --subject'
     )
   }
   return (line, at, flags) => parseJsonLine(line, at.line, flags, onDecoded)
 }
 
 /**
- * Parses a line in the format of `consume --json`. Flags override the key and timestamp, and add headers.
+ * Parses a line of `consume --json` or of the console's export. Flags override the key and timestamp, and add headers.
  * @throws CliError
  */
 function parseJsonLine (
@@ -97,10 +99,12 @@ function parseJsonLine (
 ): ReturnType<ParseLine> {
   try {
     const text = new TextDecoder('utf-8', { fatal: true }).decode(line)
-    if (continuesOnNextLine(text)) throw new Error(oneLineAdvice)
-    const json = JSON.parse(text)
-    if (Array.isArray(json)) throw new Error(oneLineAdvice)
-    if (json?.valueDecoded !== undefined || json?.keyDecoded !== undefined) onDecoded()
+    if (isCsvHead(text)) throw new Error('for an export in CSV, use --from-csv')
+    const json = text.includes('"json":') ? parseKeeping(text, path => path.at(-1) === 'json') : JSON.parse(text)
+    if (Array.isArray(json)) throw new Error("it is a list; split it with: jq -c '.[]'")
+    if ((json?.valueDecoded ?? json?.keyDecoded ?? json?.value?.decoded ?? json?.key?.decoded) !== undefined) {
+      onDecoded()
+    }
     // A missing value is an error rather than null, because null would write a tombstone and delete the key.
     if (json?.value === undefined && json?.valueBase64 === undefined) {
       throw new Error('it has no value; without --from-json, each line is sent as it is')
@@ -113,23 +117,31 @@ function parseJsonLine (
     if (!Number.isSafeInteger(timestamp) || (isText && timestamp < 0)) {
       throw new Error('timestamp must be milliseconds since 1970, or a time such as 2026-12-31T18:00:00Z')
     }
+    // A line with an offset is a copy of a stored message, whose time may be any, and whose delay headers must not act.
+    const isCopy = json.offset !== undefined
+    if (!isCopy && !isText && timestamp > 0 && timestamp < secondsMax) {
+      throw new Error(
+        `timestamp counts milliseconds, so ${timestamp} would be ${dayOf(timestamp)}; write the time as text`
+      )
+    }
     if (!Array.isArray(headers) || headers.some(header => typeof header?.name !== 'string')) {
       throw new Error('headers must be a list such as [{"name": "source", "value": "web"}]')
     }
-    // A line with an offset is a copy of a stored message, whose delay headers must not act now.
-    const kept = headers.filter(({ name }) => json.offset === undefined || !isDelayHeader(name))
-    return [bytesIn(json, 'value'), {
-      key: flags.key ?? bytesIn(json, 'key'),
+    const kept = headers.filter(({ name }) => !isCopy || !isDelayHeader(name))
+      .map(header => ({ key: header.name, value: bytesIn(header, 'value', isCopy) }))
+    return [bytesIn(json, 'value', isCopy), {
+      key: flags.key ?? bytesIn(json, 'key', isCopy),
       timestamp: flags.timestamp ?? (timestamp < 0 ? undefined : timestamp),
-      ...encoded([...kept.map(header => ({ key: header.name, value: bytesIn(header, 'value') })), ...flags.headers])
+      ...encoded([...kept, ...flags.headers])
     }]
   } catch (error) {
     throw usageError(`line ${number} is not a message in JSON: ${(error as Error).message}`)
   }
 }
 
-function bytesIn (json: Record<string, unknown>, name: string): Buffer | null {
+function bytesIn (json: Record<string, unknown>, name: string, isCopy: boolean): Buffer | null {
   const { [name]: text = null, [`${name}Base64`]: base64 } = json
+  if (isCopy && typeof text === 'object' && text !== null && 'size' in text) return exportedBytes(text, name)
   if (base64 !== undefined) {
     const bytes = Buffer.from(String(base64), 'base64')
     if (bytes.toString('base64') !== base64) throw new Error(`${name}Base64 is not base64`)
@@ -137,6 +149,17 @@ function bytesIn (json: Record<string, unknown>, name: string): Buffer | null {
   }
   if (text !== null && typeof text !== 'string') throw new Error(`${name} must be a text or null; put JSON in a text`)
   return text === null ? null : Buffer.from(text)
+}
+
+/** Reads a key or value as the HTTP API shows it. */
+function exportedBytes ({ text, base64, json, size, truncated }: Record<string, unknown>, name: string): Buffer | null {
+  if (truncated === true) throw new Error(`its ${name} is cut off; export the messages without truncate`)
+  if (json instanceof JsonText) {
+    if (Buffer.byteLength(json.text) === size) return Buffer.from(json.text)
+    throw new Error(`its ${name} has lost its white space; export the messages without as=json`)
+  }
+  if ((text ?? base64) === undefined) throw new Error(`${name} must be a text or null; put JSON in a text`)
+  return bytesIn({ [name]: text, [`${name}Base64`]: base64 }, name, false)
 }
 
 export function encoded (headers: readonly RecordHeader[]): Pick<Envelope, 'headers' | 'block'> {

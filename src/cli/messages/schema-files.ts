@@ -5,7 +5,7 @@ import { type Codec, CodecError } from '../../console/schemas/codec.ts'
 import { compile, type Format, type Schema } from '../../console/schemas/schema.ts'
 import { NoSuchTypeError } from '../../console/schemas/type-choice.ts'
 import { readText } from '../secret-files.ts'
-import { printNote } from '../terminal/output.ts'
+import { usageError } from '../failure.ts'
 import type { SchemaFlags } from './schema-flags.ts'
 import { failureOf } from './schema-sources.ts'
 
@@ -56,7 +56,7 @@ async function open (main: File, files: readonly File[], messageType: string | u
     const reason = file.format === main.format
       ? schema.ignored?.get(nameOf(file))
       : `${main.path} has another format`
-    if (reason !== undefined) printNote(`note: --schema ${file.path} is ignored, because ${reason}`)
+    if (reason !== undefined) throw usageError(`--schema ${file.path} has no effect, because ${reason}; leave it out`)
   }
   return { schema, codec, isChosen: messageType !== undefined }
 }

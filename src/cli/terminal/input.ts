@@ -1,41 +1,26 @@
-/** Helpers for commands that read a file or stdin line by line. */
+/** Opens the input of `produce` and `jobs put`, which is a file or stdin. */
 import { constants, createReadStream, openSync, statSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { addAbortSignal } from 'node:stream'
 import { expandHome } from '../../config/home-path.ts'
-import { getBOMEncoding } from '../../base/text/text-encoding.ts'
 import { CliError, usageError } from '../failure.ts'
 
 const readBytes = 2 ** 20
 
-/**
- * Checks that input can be split into lines at the byte \n. Lines are sent byte for byte, so it also warns that
- * consumers would see a \r, unless the lines are parsed as JSON or as jobs.
- * @throws CliError
- */
-export function checkLines (beginning: Buffer, isParsed: boolean): void {
-  if (getBOMEncoding(beginning)?.startsWith('utf-16')) {
-    throw usageError('the input is UTF-16, which cannot be split into lines; convert it with: iconv -f UTF-16 -t UTF-8')
+export const rawOption = ['--raw', 'keep every byte but the \\n between lines, and check none'] as const
+
+export interface InputFlags {
+  readonly file?: string
+  readonly whole?: boolean
+  readonly raw?: boolean
+}
+
+/** @param text  the argument that stands in for the input */
+export function checkInputFlags (text: string | undefined, { file, whole, raw }: InputFlags): void {
+  if (text !== undefined && (file ?? whole) !== undefined) {
+    throw usageError('a text as an argument cannot be combined with --file or --whole')
   }
-  noteBareReturns(beginning)
-  if (isParsed || !isWindowsText(beginning)) return
-  console.error(
-    'note: the lines end as on Windows, and their \\r is stored as part of each message; ' +
-      "to leave it out, use: tr -d '\\r'"
-  )
-}
-
-/** Warns about lines that end with \r alone. They are not split, because a single value may contain that byte. */
-function noteBareReturns (beginning: Buffer): void {
-  // A last \r may be followed by its \n in the next chunk, and an editor may have added a last \n.
-  const inner = beginning.subarray(0, beginning.at(-1) === 0x0a ? -2 : -1)
-  if (inner.includes('\n') || !inner.includes('\r')) return
-  console.error("note: lines that end with \\r alone are read as one line; to split them, use: tr '\\r' '\\n'")
-}
-
-function isWindowsText (beginning: Buffer): boolean {
-  const lineEnd = beginning.indexOf('\n')
-  return lineEnd > 0 && beginning[lineEnd - 1] === 0x0d
+  if (text === '-' && raw !== true) throw usageError('to read stdin, leave out the "-"; to store a "-", add --raw')
 }
 
 export interface InputFile {
@@ -45,7 +30,9 @@ export interface InputFile {
   readonly isPipe: boolean
 }
 
-export function openFile (typed: string): InputFile {
+/** Returns undefined for stdin. */
+export function openFile (typed = '-'): InputFile | undefined {
+  if (typed === '-') return undefined
   const path = expandHome(typed)
   try {
     const status = statSync(path)
@@ -56,13 +43,30 @@ export function openFile (typed: string): InputFile {
   }
 }
 
-/** Reads a file, or stdin without one, until `signal` is aborted. */
-export function readInput (file: InputFile | undefined, signal: AbortSignal): AsyncIterable<Buffer> {
-  if (file === undefined) return addAbortSignal(signal, process.stdin)
+/**
+ * Reads a file, or stdin without one, until `signal` is aborted.
+ * @param hint  tells a user at a terminal what to type
+ */
+export function readInput (file: InputFile | undefined, signal: AbortSignal, hint: string): AsyncIterable<Buffer> {
+  if (file === undefined) {
+    if (process.stdin.isTTY) console.error(`${hint}; Ctrl-D ends`)
+    return addAbortSignal(signal, process.stdin)
+  }
   // A file's stream cannot end while its read waits. Only Linux is known to report the end of a named pipe to a socket.
   if (!file.isPipe || process.platform !== 'linux') {
     return createReadStream(file.path, { highWaterMark: readBytes, signal })
   }
   const fd = openSync(file.path, constants.O_RDONLY | constants.O_NONBLOCK)
   return addAbortSignal(signal, new Socket({ fd, readable: true, writable: false }))
+}
+
+export async function readAll (input: AsyncIterable<Buffer>, bytesMax: number): Promise<Buffer> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of input) {
+    chunks.push(chunk)
+    bytes += chunk.length
+    if (bytes > bytesMax) throw new RangeError(`the input is longer than ${bytesMax} bytes`)
+  }
+  return Buffer.concat(chunks, bytes)
 }

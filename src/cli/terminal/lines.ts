@@ -17,6 +17,7 @@ export class LineSplitter {
   *lines (chunk: Buffer): Generator<Buffer> {
     let at = 0
     for (let end = chunk.indexOf(10); end !== -1; end = chunk.indexOf(10, at)) {
+      this.#checkLength(this.#begunBytes + end - at)
       yield this.#begunBytes === 0 ? chunk.subarray(at, end) : this.#complete(chunk.subarray(at, end))
       at = end + 1
       this.#count++
@@ -24,14 +25,17 @@ export class LineSplitter {
     if (at === chunk.length) return
     this.#begun.push(chunk.subarray(at))
     this.#begunBytes += chunk.length - at
-    if (this.#begunBytes > this.#lineBytesMax) {
-      throw new RangeError(`line ${this.#count + 1} is longer than ${this.#lineBytesMax} bytes`)
-    }
+    this.#checkLength(this.#begunBytes)
   }
 
   /** Returns the bytes after the last \n, or undefined if the input ended with a \n. */
   last (): Buffer | undefined {
     return this.#begunBytes === 0 ? undefined : this.#complete(Buffer.alloc(0))
+  }
+
+  #checkLength (bytes: number): void {
+    if (bytes <= this.#lineBytesMax) return
+    throw new RangeError(`line ${this.#count + 1} is longer than ${this.#lineBytesMax} bytes`)
   }
 
   #complete (end: Buffer): Buffer {

@@ -1,4 +1,4 @@
-/** Prompts for a secret at the terminal, without showing what is typed. */
+/** Prompts for an answer or a secret at the terminal. */
 import { createInterface } from 'node:readline'
 import { printable } from '../../base/text/printable.ts'
 import { CliError } from '../failure.ts'
@@ -6,16 +6,18 @@ import { CliError } from '../failure.ts'
 export const canPrompt = (): boolean => process.stdin.isTTY === true
 
 /** @throws CliError  the user pressed Ctrl-C or Ctrl-D */
-export async function promptHidden (prompt: string): Promise<string> {
-  // The input stays hidden: raw mode turns off the terminal's echo, and readline has no output to echo to.
-  const lines = createInterface({ input: process.stdin, terminal: true, historySize: 0 })
-  process.stderr.write(printable(prompt))
+export async function prompt (text: string, isHidden = false): Promise<string> {
+  // As a terminal, readline turns off the echo, and has no output to echo to.
+  const lines = createInterface({ input: process.stdin, terminal: isHidden, historySize: 0 })
+  process.stderr.write(printable(text))
   try {
     return await new Promise((resolve, reject) => {
       lines.once('line', resolve).once('close', () => reject(new CliError('stopped', 130)))
     })
   } finally {
     lines.close()
-    process.stderr.write('\n')
+    if (isHidden) process.stderr.write('\n')
   }
 }
+
+export const promptHidden = (text: string): Promise<string> => prompt(text, true)

@@ -1,9 +1,9 @@
 /** Implements `topic add-partitions` and `topic delete-records`. */
-import { momentAsText, momentInNumber } from '../../base/text/moment.ts'
 import type { OffsetRange } from '../../client/cluster/cluster.ts'
 import { addPartitions, deleteBelow, previewDeletion } from '../../client/admin/topic-admin.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { usageError } from '../failure.ts'
+import { confirm } from '../terminal/confirm.ts'
 import { printJson, printNote, printResult, printWarning } from '../terminal/output.ts'
 import { offsetsFrom } from '../../client/reader/topic-extent.ts'
 import { chosenPartitions, parsePlace, type Place } from '../messages/positions.ts'
@@ -28,12 +28,6 @@ export async function addTopicPartitions ({ config, cluster }: Session, flags: T
   if (warning !== undefined) printWarning(warning)
 }
 
-/** A --before offset this large is probably a time. It is rejected unless some partition reaches that far. */
-const secondsLeast = 1e9
-/** So is one that begins with a year, such as the day of a year or a mistyped date. */
-const dateLike = /^20(2[1-9]|3\d)\d{3,4}$/
-/** The least number that has the eight digits of a whole date. */
-const wholeDateLeast = 1e7
 /** Scripts for Kafka give the largest offset to mean all messages. */
 const largestOffset = String(2n ** 63n - 1n)
 
@@ -44,29 +38,32 @@ interface Deletion {
   readonly newFirstOffset: number
 }
 
-export async function deleteTopicRecords ({ config, cluster }: Session, flags: TopicFlags): Promise<void> {
+export async function deleteTopicRecords (session: Session, flags: TopicFlags): Promise<void> {
+  const { config, cluster } = session
   const { before, dryRun = false, json = false } = flags
   const name = requireTopic(config)
   if (before === undefined) throw usageError('select the messages with --before OFFSET or --before TIME')
   const listed = listedOffsets(before)
   const place: Place = before === largestOffset || listed !== undefined
-    ? { kind: 'offset', offset: Infinity }
+    ? { kind: 'latest' }
     : parsePlace('--before', before, allowedLimits)
   if (place.kind === 'earliest' || place.kind === 'newest') reject('--before', before, allowedLimits)
 
   const { offsets: ranges } = await cluster.topicWithOffsets(name, topic => chosenPartitions(topic, config.partition))
   const unknown = listed?.keys().find(partition => !ranges.has(partition))
   if (unknown !== undefined) throw usageError(`--before names partition ${unknown}, which is missing or not selected`)
-  if (place.kind === 'offset' && listed === undefined) checkOffset(before, place.offset, name, ranges)
-  const fromTime = place.kind === 'time' ? await offsetsFrom(cluster, name, ranges, place.ms) : undefined
-  const limitOf = (partition: number, { end }: OffsetRange): number =>
-    Math.min(end, listed === undefined ? fromTime?.get(partition) ?? offsetOf(place) : listed.get(partition) ?? 0)
-  const planned = new Map(
-    Array.from(ranges, ([partition, range]) => [partition, limitOf(partition, range)] as const)
-      .filter(([partition, end]) => end > ranges.get(partition)!.start)
-  )
+  const limits = listed ?? (place.kind === 'time'
+    ? await offsetsFrom(cluster, name, ranges, place.ms)
+    : new Map(Array.from(ranges, ([partition, { end }]) => [partition, place.kind === 'offset' ? place.offset : end])))
+  if (place.kind !== 'time') checkOffsets(name, limits, ranges)
+  const planned = new Map([...limits].filter(([partition, limit]) => limit > ranges.get(partition)!.start))
   const warning = dryRun && planned.size > 0 ? await previewDeletion(cluster, name) : undefined
   if (warning !== undefined) printWarning(warning)
+  if (!dryRun && planned.size > 0) {
+    const count = [...planned].reduce((sum, [partition, limit]) => sum + limit - ranges.get(partition)!.start, 0)
+    const where = `${plural(planned.size, 'partition')} of topic ${name}`
+    await confirm(session, flags, `delete up to ${plural(count, 'message')} in ${where}, read or not`)
+  }
   const starts = dryRun || planned.size === 0 ? planned : await deleteBelow(cluster, name, planned)
   const deletions = Array.from(starts, ([partition, newFirstOffset]) => ({
     partition,
@@ -106,31 +103,22 @@ function listedOffsets (text: string): Map<number, number> | undefined {
   return offsets.size === pairs.length ? offsets : reject('--before', text, 'one offset for each partition')
 }
 
-/** An offset beyond a partition's end empties that partition, so it is refused if it may have been meant as a time. */
-function checkOffset (text: string, offset: number, topic: string, ranges: ReadonlyMap<number, OffsetRange>): void {
-  const passed = [...ranges].filter(([, { end }]) => offset > end)
-  if (passed.length === 0) return
-  const ms = momentInNumber(offset)
-  const isBeyondAll = passed.length === ranges.size
-  // A short number that one partition has reached reads as a time only by chance.
-  const isTime = (ms !== undefined || dateLike.test(text)) && (isBeyondAll || offset >= wholeDateLeast)
-  if (isTime || (isBeyondAll && offset >= secondsLeast && offset < Infinity)) {
-    // A short number can be read in several ways, and the wrong one could delete everything.
-    const time = ms === undefined || offset < wholeDateLeast ? 'TIME' : momentAsText(ms)
+/** An offset beyond an end is a typing error, a date, or meant for another partition. It would empty this one. */
+function checkOffsets (
+  topic: string,
+  offsets: ReadonlyMap<number, number>,
+  ranges: ReadonlyMap<number, OffsetRange>
+): void {
+  for (const [partition, offset] of offsets) {
+    const { end } = ranges.get(partition)!
+    if (offset <= end) continue
     throw usageError(
-      `--before ${text}: partition ${passed[0]![0]} of ${topic} has no such offset yet; ` +
-        'a time looks like 2026-12-01T08:00:00Z; ' +
-        `use --before ${time} for a time, or --before latest for all messages` +
-        (passed.length < ranges.size ? '; for an offset, choose a partition that has it with --partition' : '')
+      `--before: partition ${partition} of ${topic} ends at offset ${end}, below ${offset}; use ` +
+        (ranges.size > 1 ? '--partition for one partition, a list such as 0=120,1=75 for several, ' : '') +
+        'a time such as 2026-12-31T18:00:00Z, or latest for all messages'
     )
   }
-  printNote(
-    `note: offset ${text} is beyond the end of ${plural(passed.length, 'partition')}, ` +
-      'so it selects all messages there, as --before latest does'
-  )
 }
-
-const offsetOf = (place: Place): number => place.kind === 'offset' ? place.offset : Infinity
 
 function asText (deletions: readonly Deletion[]): string {
   const table = new Table(['partition', 'first offset', 'new first offset'])

@@ -20,6 +20,8 @@ import { byDefault, planTopic } from './topic-plan.ts'
 import { requireAsWanted } from '../../client/admin/topic-shortfall.ts'
 import { checkNewTopic, checkTopicChanges, topicChangeWarnings } from '../../client/admin/settings-without-effect.ts'
 import { byName, changesAsText, changesOf, type Setting, settingsOf, suggesting } from '../setting-flags.ts'
+import { confirm } from '../terminal/confirm.ts'
+import { confirmSettings } from './confirm-settings.ts'
 
 const settingNames = topicSettings.map(({ name }) => name)
 
@@ -89,10 +91,12 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags, s
   }
 }
 
-export async function alterTopic ({ config, cluster }: Session, flags: ClientFlags): Promise<void> {
+export async function alterTopic (session: Session, flags: ClientFlags): Promise<void> {
+  const { config, cluster } = session
   const topic = requireTopic(config)
   const changes = changesOf(flags)
   await checkTopicChanges(cluster, topic, changes)
+  await confirmSettings(session, flags, byName(changes))
   const policy = changes.find(({ name }) => name === 'cleanup.policy')
   const before = policy && await policyOf(cluster, topic)
   const tiering = changes.some(({ name }) => name === tieringSetting) ? await tieringOf(cluster, topic) : undefined
@@ -214,8 +218,9 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
 const brokersAsText = (ids: readonly number[], offline: readonly number[]): string =>
   ids.map(id => offline.includes(id) ? `${id} (down)` : id).join(' ')
 
-export async function deleteTopic ({ config, cluster }: Session, flags: ClientFlags): Promise<void> {
-  const topic = requireTopic(config)
-  await cluster.deleteTopic(topic)
+export async function deleteTopic (session: Session, flags: ClientFlags): Promise<void> {
+  const topic = requireTopic(session.config)
+  await confirm(session, flags, `delete topic ${topic} with its messages, its schedules and the groups' offsets in it`)
+  await session.cluster.deleteTopic(topic)
   printResult(flags, `deleted topic ${topic}`, { topic })
 }

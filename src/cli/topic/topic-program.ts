@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import { addClientCommand, type ClientRun } from '../client-command.ts'
 import { collect } from '../command.ts'
 import type { TopicFlags } from './topic-changes.ts'
+import { yesOption } from '../terminal/confirm.ts'
 
 const load = async () => ({ ...await import('./topic-commands.ts'), ...await import('./topic-changes.ts') })
 
@@ -59,7 +60,13 @@ export function addTopicCommands (program: Command): void {
     ['describe demo'],
     'describeTopic'
   )
-  add('delete [topic]', 'delete a topic and everything in it', ['delete demo'], 'deleteTopic')
+  add(
+    'delete [topic]',
+    'delete a topic and everything in it',
+    ['delete demo'],
+    'deleteTopic',
+    command => command.option(...yesOption)
+  )
   add(
     'alter [topic]',
     'change settings of a topic',
@@ -68,7 +75,7 @@ export function addTopicCommands (program: Command): void {
       'alter demo --set retention.ms='
     ],
     'alterTopic',
-    command => takesSettings(command, 'a new value, or NAME= for the default; repeat it for more')
+    command => takesSettings(command, 'a new value, or NAME= for the default; repeat it for more').option(...yesOption)
   )
   add(
     'add-partitions [topic]',
@@ -99,6 +106,7 @@ export function addTopicCommands (program: Command): void {
             'latest: all messages; 0=120,1=75: an offset for each partition'
         )
         .option('--dry-run', 'only show what would be deleted')
+        .option(...yesOption)
         .addHelpText('after', '\nDisk space is freed when a whole segment is deleted.')
   )
 }

@@ -201,7 +201,7 @@ t.test('a job that nobody could read is given back', async t => {
 
 t.test('wrong words are explained', async t => {
   const cases: ReadonlyArray<[args: string[], stderr: RegExp, code?: number]> = [
-    [['put', 'x', 'text', '--file', 'y'], /a body argument cannot be combined with --file or --whole/],
+    [['put', 'x', 'text', '--file', 'y'], /a text as an argument cannot be combined with --file or --whole/],
     [['put', 'x', '--idempotency-key', 'y'], /--idempotency-key is for one job/],
     [
       ['put', 'x', 'text', '--priority', '-1'],

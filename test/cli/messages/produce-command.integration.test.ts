@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
@@ -11,7 +12,7 @@ import { kcat } from '../../system/kafka-clients/kcat.ts'
 import { type Output, runHere } from '../in-process.ts'
 import { startRingmq } from '../kit.ts'
 
-const broker = await openBroker(t, { clock: 'manual' })
+const broker = await openBroker(t, { clock: 'manual', httpConsole: 'on' })
 const run = async (words: string, ...more: string[]): Promise<Output> =>
   await runHere(t, [...words.split(' '), ...more, '--broker', broker.address])
 const stored = async (topic: string): Promise<object[]> =>
@@ -95,7 +96,12 @@ t.test('wrong flags and lines store nothing', async t => {
     '--key-hash md5',
     '--key-hash crc32 --delay 1s',
     '--delay 1s --acks 0',
-    '--message-group a --partition 0'
+    '--message-group a --partition 0',
+    '--whole',
+    '--from-csv',
+    '--idempotency-key=',
+    '--idempotency-key a --header ringmq-id=b',
+    '--idempotency-key a --header ringmq-delay-ms=1000'
   ]
   const lines = [
     'x',
@@ -111,23 +117,57 @@ t.test('wrong flags and lines store nothing', async t => {
   t.same(await stored('none'), [])
 })
 
-t.test('a line takes a time as text, and a timestamp in seconds gets a note', async t => {
+t.test('a line takes a time as text, and a timestamp in seconds is refused', async t => {
   const send = async (topic: string, timestamp: unknown): Promise<Output> =>
     await run(`produce ${topic} --from-json --message`, JSON.stringify({ value: 'x', timestamp }))
   const recent = new Date(Date.now() - 60_000)
   t.equal((await send('times', recent.toISOString())).stderr, '')
   t.hasStrict(await stored('times'), [{ timestamp: recent.getTime() }])
-  t.match(await send('times', 1_800_000_000), { code: 0, stderr: /means 1970-01-21, .*not seconds/ })
+  t.match(await send('times', 1_800_000_000), { code: exitCode.usage, stderr: /milliseconds, .* 1970-01-21/ })
   t.equal((await send('times', 'soon')).code, exitCode.usage)
   t.equal((await send('times', '2020-01-01')).stderr, '')
 })
 
-t.test('lines that end with a carriage return alone get a note', async t => {
-  const dir = t.testdir({ bare: 'a\rb\r', windows: 'a\r\n' })
-  for (const command of ['produce returns --file', 'jobs put returns --file']) {
-    t.match(await run(command, join(dir, 'bare')), { code: 0, stderr: /read as one line/ })
-    t.notMatch((await run(command, join(dir, 'windows'))).stderr, /read as one line/)
+t.test('produce and jobs put read the same input in the same way', async t => {
+  const indented = JSON.stringify({ to: 'anna' }, null, 2)
+  const dir = t.testdir({ windows: Buffer.from('\uFEFFä\r\nb\r\n\r\n', 'utf16le'), indented })
+  const readers = { produce: 'consume saved', 'jobs put': 'jobs reserve saved --count 9 --wait-timeout 0' }
+  for (const [command, reader] of Object.entries(readers)) {
+    t.match(await run(`${command} saved -`), { code: exitCode.usage, stderr: /to read stdin/ })
+    t.match(await run(`${command} saved --file`, join(dir, 'indented')), { code: exitCode.usage, stderr: /--whole/ })
+    await run(`${command} saved --file`, join(dir, 'windows'))
+    await run(`${command} saved --whole --file`, join(dir, 'indented'))
+    await run(`${command} saved - --raw`)
+    t.equal((await run(reader)).stdout, `ä\nb\n${indented}\n-\n`, command)
   }
+})
+
+t.test("each whole form of the console's export is imported with the oldest message first", async t => {
+  const texts = ['{"n":12345678901234567890}', '=1+1', "'a", '', 'a,"b"\r\n\r\n""', '\uFEFF\0ü', '"']
+  const messages = [
+    ...texts.map(text => ({ key: text, value: text, headers: [{ name: text, value: text }] })),
+    { keyBase64: '+/8=', valueBase64: '/wA=', headers: [{ name: 'h', valueBase64: '/w==' }, { name: 'h' }] },
+    { value: null }
+  ]
+  const path = join(t.testdir({ lines: messages.map(one => JSON.stringify(one)).join('\n') }), 'lines')
+  await run('produce exported --from-json --file', path)
+  const contentOf = async (topic: string) => (await stored(topic)).map(one => ({ ...one, topic: '' }))
+  const original = await contentOf('exported')
+  t.equal(original.length, messages.length)
+  const importOf = async (query: string, topic: string, flag = query.includes('csv') ? 'csv' : 'json') => {
+    const response = await fetch(`http://${broker.address}/api/v1/topics/exported/messages/export?${query}`)
+    writeFileSync(path, await response.bytes())
+    return await run(`produce ${topic} --from-${flag} --file`, path)
+  }
+  const queries = ['as=text', 'as=json', 'as=base64', 'order=newest', 'format=csv', 'format=csv&order=newest']
+  for (const [index, query] of queries.entries()) {
+    t.match(await importOf(query, `imported-${index}`), { code: 0 }, query)
+    t.strictSame(await contentOf(`imported-${index}`), original, query)
+  }
+  t.match(await importOf('truncate=3', 'cut'), { code: exitCode.usage, stderr: /cut off.*no message is stored/ })
+  t.match(await importOf('format=csv&limit=1', 'cut', 'json'), { code: exitCode.usage, stderr: /use --from-csv/ })
+  writeFileSync(path, readFileSync(path).subarray(0, -5))
+  t.match(await run('produce cut --from-csv --file', path), { code: exitCode.usage, stderr: /quote is not closed/ })
 })
 
 t.test('a quiet pipe does not keep the command from ending', async t => {

@@ -94,7 +94,7 @@ export const rows: readonly Row[] = [
   row('produce orders a --delay 1h'),
   row('produce events --file lines.txt --message-group anna'),
   row('consume orders --group readers --count 1', 'group delete readers'),
-  row('consume kept --partition 0 --from 1 --until 2100-01-01 --key k'),
+  row('consume kept --partition 0 --from 1 --until 2100-01-01 --key k --isolation read-committed'),
 
   row('group retry mailers --topic orders --partition 1 --offset 1', share),
   refused(7, 'group retry mailers --key k', share),

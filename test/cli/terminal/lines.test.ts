@@ -36,4 +36,5 @@ t.test('a line without an end is refused before it fills the memory', async t =>
   const splitter = new LineSplitter(10)
   t.equal([...splitter.lines(Buffer.from('a\nb\n123456'))].length, 2)
   t.throws(() => [...splitter.lines(Buffer.from('789012'))], /^line 3 is longer than 10 bytes$/)
+  t.throws(() => [...new LineSplitter(3).lines(Buffer.from('123\n1234\n'))], /^line 2 is longer than 3 bytes$/)
 })

@@ -138,7 +138,7 @@ t.test('old messages are deleted, by offset and by time', async t => {
 
   t.match(await run('topic', 'delete-records', '--topic', 'old', '--before', '1700000000000'), {
     code: 2,
-    stderr: /old has no such offset yet; a time looks like 2026-/
+    stderr: /old ends at offset 6, below 1700000000000; use .*a time such as 2026-/
   })
   for (const before of ['earliest', '-5', 'soon']) {
     t.match(await run('topic', 'delete-records', '--topic', 'old', '--before', before), {
@@ -156,39 +156,18 @@ t.test('old messages are deleted, by offset and by time', async t => {
   })
 })
 
-t.test('a number that reads as a time deletes nothing, and any other offset beyond the end all', async t => {
-  await createTopic(client, 'dated', 2)
-  await append(client, 'dated', 0, batchOf(Array.from({ length: 2030 }, () => 'a')))
-  await append(client, 'dated', 1, batchOf(['b']))
-  const deleteBefore = async (...args: string[]) => await run('topic', 'delete-records', 'dated', '--before', ...args)
-  const spellings = {
-    20261231: '2026-12-31',
-    202612311830: '2026-12-31T18:30:00Z',
-    1798741800: '2026-12-31T18:30:00Z',
-    1798741800123: '2026-12-31T18:30:00.123Z',
-    '010127': 'TIME',
-    2026365: 'TIME',
-    20261232: 'TIME',
-    5000000000: 'TIME'
+t.test('an offset beyond the end of any partition deletes nothing', async t => {
+  await createTopic(client, 'uneven', 2)
+  await append(client, 'uneven', 0, batchOf(Array.from({ length: 10 }, () => 'a')))
+  await append(client, 'uneven', 1, batchOf(['b', 'b']))
+  const deleteBefore = async (...args: string[]) => await run('topic', 'delete-records', 'uneven', '--before', ...args)
+  for (const before of ['3', '50', '20261231', '1798741800123456789', '0=3,1=3']) {
+    t.match(await deleteBefore(before), { code: 2, stderr: /latest for all messages/ }, before)
   }
-  for (const [number, time] of Object.entries(spellings)) {
-    t.match(await deleteBefore(number), { code: 2, stderr: `use --before ${time} for a time, or --before latest` })
-  }
-  t.match(await deleteBefore('1798741800123456789'), { code: 2 }, 'nanoseconds')
-  t.equal((await readAll(client, 'dated', 0, 0)).length, 2030)
-  t.equal((await readAll(client, 'dated', 1, 0)).length, 1)
-  t.match(await deleteBefore('2026', '--partition', '1'), { code: 2 }, 'a year')
-  t.match(await deleteBefore('2026'), { code: 0, stdout: /│ 0 +│ 0 +│ 2026 +│/ }, 'unless a partition has that offset')
-
-  for (const offset of ['999999999', '99999999', '9223372036854775807']) {
-    for (const partition of [0, 1]) await append(client, 'dated', partition, batchOf(['c']))
-    t.match(await deleteBefore(offset), {
-      code: 0,
-      stdout: /deleted messages of 2 partitions/,
-      stderr: `note: offset ${offset} is beyond the end of 2 partitions`
-    })
-    t.match(await deleteBefore('latest'), { stdout: /has no messages/ })
-  }
+  t.equal((await readAll(client, 'uneven', 0, 0)).length, 10)
+  t.equal((await readAll(client, 'uneven', 1, 0)).length, 2)
+  t.match(await deleteBefore('10', '--partition', '0'), { code: 0, stdout: /│ 0 +│ 0 +│ 10 +│/ }, 'the end itself')
+  t.match(await deleteBefore(String(2n ** 63n - 1n)), { code: 0, stdout: /│ 1 +│ 0 +│ 2 +│/ }, "Kafka's word for all")
 })
 
 t.test('a change of policy says when retention begins to delete keys', async t => {

@@ -256,7 +256,7 @@ await t.test('dead letters are chosen by their decoded keys, and unreadable keys
   t.has(await ok(`POST ${path}/drop`, { key: '7' }), { count: 1, incomplete: undecoded })
 
   const dlq = async (...args: string[]) => await cli('dlq', ...args, '--topic', topic, '--key', '8')
-  for (const action of ['list', 'drop']) t.match(await dlq(action), { code: 0, stderr: /^note: .*add --decode\n$/ })
+  for (const action of ['list', 'drop']) t.match(await dlq(action), { code: 1, stderr: /incomplete.*add --decode\n$/ })
   t.match(await dlq('list', '--error', '1', '--decode', ...atRegistry), { code: 0, stdout: /0-1\W+8\W/ })
   t.match(await dlq('redrive', '--decode', ...atRegistry), { code: 1, stdout: 'tries 1 dead', stderr: 'incomplete' })
   t.same((await Array.fromAsync(letters.list())).map(({ offset }) => offset), [2])
@@ -275,7 +275,7 @@ await t.test('the CLI finds a decoded key in any partition, and copies the origi
   t.match(line, `"keyDecoded":${largest},`)
   const dir = t.testdir({ line, twice: line + line, lines: `${lamp}\n{"item":"book"}\n` })
   const { stderr } = await cli('produce', 'twice', '--from-json', '--file', join(dir, 'twice'))
-  t.match(stderr, /^note: .* ignores keyDecoded and valueDecoded.*\n$/)
+  t.match(stderr, /^note: the original bytes are sent.*\n$/)
   await cli('produce', 'copy', '--from-json', '--file', join(dir, 'line'))
   t.equal((await cli('consume', 'copy')).stdout, `${lamps.avro.value}\n`)
   t.match(await cli('produce', 'copy', '--file', join(dir, 'lines'), '--subject', 'orders', ...atRegistry), {
@@ -289,7 +289,7 @@ await t.test('the CLI finds a decoded key in any partition, and copies the origi
 await t.test('a key is found by the JSON with which it was sent', async t => {
   const key = '{"item": "a lamp", "price": 20}'
   await cli('produce', 'spaced', 'found', '--key', key, '--key-subject', 'orders', ...atRegistry)
-  t.match(await cli('consume', 'spaced', '--key', key), { code: 0, stdout: /^$/, stderr: 'add --decode' })
+  t.match(await cli('consume', 'spaced', '--key', key), { code: 1, stdout: /^$/, stderr: 'add --decode' })
   t.equal((await cli('consume', 'spaced', '--key', key, ...atRegistry)).stdout, 'found\n')
   await until(async () => (await ok(`GET /topics/spaced/messages?key=${encodeURIComponent(key)}`)).items.length === 1)
 })
@@ -317,7 +317,9 @@ await t.test("senders learn of the topic's own subjects", async t => {
     t.has(await send('--subject', 'orders', ...atRegistry, ...flags), { code: 0, stderr: '' })
   }
   const dir = t.testdir({ 'a.properties': `bootstrap.servers=${broker.address}\nschema.registry.url=${registry.url}` })
-  const { stderr } = await send('--profile', join(dir, 'a.properties'))
+  const { code, stderr } = await send('--profile', join(dir, 'a.properties'))
+  t.equal(code, 2)
+  await send('--profile', join(dir, 'a.properties'), '--raw')
   for (const advice of ['--key-subject typed-key', '--subject typed-value']) t.match(stderr, advice)
   t.same((await cli('consume', 'typed', '--with-keys')).stdout.match(/^[^\t]+/gm), [`${framed(4, [14])}`, '7', '7'])
 })
@@ -335,7 +337,8 @@ await t.test('indented JSON is sent as an argument of any length, and explained 
   const dir = t.testdir({ json, schema: '{"type": "object"}' })
   const send = async (...args: string[]) => await cli('produce', 'long', ...args, '--subject', 'orders', ...atRegistry)
   t.match(await send(json), { code: 0, stdout: 'produced 1 message' })
-  t.match(await send('--file', join(dir, 'json')), { code: 2, stderr: 'must be on one line' })
+  t.match(await send('--file', join(dir, 'json')), { code: 2, stderr: 'add --whole' })
+  t.match(await send('--file', join(dir, 'json'), '--whole'), { code: 0, stdout: 'produced 1 message' })
   t.match(await cli('consume', 'long', '--schema', join(dir, 'schema')), { code: 2, stderr: 'JSON Schema' })
 })
 

@@ -68,23 +68,23 @@ await t.test("with a subject, the chosen record is written as the subject's cons
     t.match((await last(...files('all.avsc'), ...asOrder)).stdout, seven)
   }
   t.match(await cli('produce', 'all', seven, ...subject('cart'), ...asOrder), { code: 2, stderr: 'only a part' })
-  t.match(await cli('produce', 'all', seven, ...subject('json'), ...asOrder), { code: 0, stderr: 'no message types' })
+  t.match(await cli('produce', 'all', seven, ...subject('json'), ...asOrder), { code: 2, stderr: 'no message types' })
 })
 
-await t.test('a file or flag without an effect gets a note', async t => {
+await t.test('a file or flag without an effect is refused', async t => {
   for (
     const [flags, stderr] of [
-      [files('order.avsc', 'cart.avsc'), 'cart.avsc is ignored, because no other file needs'],
+      [files('order.avsc', 'cart.avsc'), 'cart.avsc has no effect, because no other file needs'],
       [files('a/id.proto', 'b/id.proto'), 'neither imports it'],
       [files('a/id.proto', 'old.proto'), 'shop.Id is already defined'],
       [files('a/id.proto', 'broken.proto'), 'the type Absent'],
       [files('a/id.proto', 'order.avsc'), 'another format'],
-      [['--key', 'k', '--key-subject', '', ...asOrder], '--message-type is ignored']
+      [['--key', 'k', '--key-subject', '', ...asOrder], '--message-type needs']
     ] as const
-  ) t.match(await cli('produce', 'all', seven, ...flags), { code: 0, stderr })
+  ) t.match(await cli('produce', 'all', seven, ...flags), { code: 2, stderr })
   t.match(
     (await cli('produce', 'all', '--key', 'k', '--tombstone', ...files('all.avsc'))).stderr,
-    '--schema is ignored'
+    'leave out --schema'
   )
   await cli('produce', 'all', '{}', ...subject('id'))
   t.match((await last(...files('old.proto'), '--message-type', 'Pair')).stderr, 'their prefix stands for shop.Id')
