@@ -20,7 +20,7 @@ function typeOf (schema: JsonSchema): string {
 
 /** The page explains these kinds of values once, where OpenAPI begins each description with the explanation. */
 const explained = Object.entries({
-  duration: /^A duration with a unit, such as 30s, 30m or 1h \(in a body also milliseconds\)(?:; |\.$)/,
+  duration: /^A duration with a unit, such as 30s, 30m or 1h(?:; |\.$)/,
   time: /^A time with Z or an offset, such as \S+, or milliseconds since 1970(?:; |\.$)/
 })
 

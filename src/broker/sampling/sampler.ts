@@ -41,8 +41,8 @@ const intervalsPerOffsets = 3
 const orderedPartitionsMax = 2000
 /** The least time between two samples taken on demand, so that any number of clients cause a bounded load. */
 const freshMsMin = 1000
-/** Offsets are costly to read, so each partition adds this much to the minimum interval between on-demand reads. */
-const freshMsPerPartition = 2
+/** A sample covers all topics and committed offsets, so each adds this much to the time between two on demand. */
+const freshMsPerEntry = 2
 /** The longest wait for the disk or for actors. A value that takes longer is missing from the sample. */
 const waitMsMax = 4000
 /** How long the sampler goes on asking leaders for blocked keys and waiting retries. */
@@ -118,12 +118,13 @@ export class Sampler {
     const regular = await this.#regular
     const isNewer = this.#ageMs(this.#fresh?.counters) < this.#ageMs(regular.counters)
     const before = isNewer ? this.#fresh! : regular
-    const msMin = Math.min(freshMsMin, intervalMs)
+    const entries = this.#partitionsRead + (this.#dependencies.gateway()?.metadata.topicCount ?? 0)
+    const msMin = Math.min(freshMsMin, intervalMs) + freshMsPerEntry * entries
     if (this.#ageMs(before.counters) < msMin && before.offsets !== undefined) return before.sample
     // Consumer groups commit only every few seconds, so a rate over a short time would be erratic. Compare with offsets
     // that are at least one sampling interval old.
     const base = this.#ageMs(regular.offsets) < intervalMs ? regular.offsetsBefore : regular.offsets
-    this.#refreshing ??= this.#read(before, msMin + freshMsPerPartition * this.#partitionsRead, base).finally(() => {
+    this.#refreshing ??= this.#read(before, msMin, base).finally(() => {
       this.#refreshing = undefined
     })
     this.#fresh = await this.#refreshing

@@ -58,6 +58,10 @@ export class CommittedOffsets {
     return this.#topics.keys()
   }
 
+  has (id: TopicId): boolean {
+    return this.#topics.has(id)
+  }
+
   /** Returns the size of the metadata committed for a partition, or undefined if the partition has no offset. */
   metadataBytes (id: TopicId, partition: number): number | undefined {
     const topic = this.#topics.get(id)

@@ -20,10 +20,14 @@ export class GroupDescriptions {
     this.#assigned = assigned
   }
 
-  list ({ correlation, states, types }: ListGroups, now: number): GroupsListed {
+  list ({ correlation, states, types, only, topicId }: ListGroups, now: number): GroupsListed {
     const passes = (filter: readonly string[], value: string): boolean =>
       filter.length === 0 || filter.some(wanted => wanted.toLowerCase() === value.toLowerCase())
-    const groups = Array.from(new Set([...this.#table.groups.keys(), ...this.#classic.groupIds]), groupId => {
+    const saved = this.#table.groups
+    const ids = [...saved.keys(), ...this.#classic.groupIds].filter(groupId =>
+      groupId === (only ?? groupId) && (topicId === undefined || saved.get(groupId)?.offsets.has(topicId) === true)
+    )
+    const groups = Array.from(new Set(ids), groupId => {
       const type = this.#rosterOf(groupId)?.type
       return type === undefined
         ? { ...this.#classicState(groupId), type: 'classic' as const }

@@ -21,7 +21,7 @@ import * as schemas from '../schemas/groups.ts'
 import { searchOrWait } from '../search/search.ts'
 import { holdupsOf } from '../survey/blocked-keys.ts'
 import { countMessages } from '../survey/counts.ts'
-import { GroupFailures } from '../survey/failures.ts'
+import { GroupFailures, topicsAround } from '../survey/failures.ts'
 import { allGroups, groupPositions, type ListedGroup, memberCounts } from '../survey/groups.ts'
 import { isBehind, isHeld, lagFindings } from '../survey/lag-findings.ts'
 import { ageLimits, countUnread, type Lag, lagsOf, lagTotals, type Logs, logsOf } from '../survey/lags.ts'
@@ -32,7 +32,7 @@ import { asTexts, settingsOfGroup } from '../survey/settings.ts'
 import { requirePartitions, Survey, topicOf, total } from '../survey/survey.ts'
 import { transactionsIn } from '../survey/transactions.ts'
 
-const sampled = ['topic.messagesIn', 'group.messagesOut', 'group.lagSeconds'] as const
+const [ofTopics, ofGroups] = [['topic.messagesIn'], ['group.messagesOut', 'group.lagSeconds']] as const
 
 export const groupRoutes = [
   route(schemas.listGroups, async (context, { query }) => {
@@ -41,7 +41,7 @@ export const groupRoutes = [
     const [positions, counts, sample, visible] = await Promise.all([
       groupPositions(survey, page.items),
       memberCounts(survey, page.items.filter(({ state }) => state !== 'Empty')),
-      currentSamples(survey, sampled),
+      currentSamples(survey, [...ofTopics, ...ofGroups]),
       context.cluster.topics(null)
     ])
     const read = new Set(topicsOf(positions))
@@ -206,7 +206,7 @@ function summaryOf (
 
 /** Finds a group in the list of all groups. A direct lookup would create the internal group topic as a side effect. */
 async function findGroup (survey: Survey, name: string): Promise<ListedGroup> {
-  const group = (await allGroups(survey)).find(group => group.name === name)
+  const group = (await allGroups(survey, { groupFilter: name })).find(group => group.name === name)
   if (group !== undefined) return group
   await explainDenial(survey.context, 'Describe', 'group', name)
   survey.requireComplete()
@@ -217,11 +217,11 @@ async function describe (context: RouteContext, name: string, isCounting: boolea
   const listed = await findGroup(new Survey(context), name)
   const survey = new Survey(context)
   const admin = new GroupAdmin(context.cluster)
-  const [found, offsets, expiries, sample] = await Promise.all([
+  const [found, offsets, expiries, groupSample] = await Promise.all([
     admin.find(name),
     admin.offsets(name, listed.type),
     listed.type === 'share' ? [] : admin.expiries(name),
-    currentSamples(survey, sampled)
+    currentSamples(survey, ofGroups, { keys: [name] })
   ])
   const members = (found?.members ?? []).map(member => ({ ...member, assignment: member.assignment ?? [] }))
   const readers = new Map(
@@ -231,9 +231,11 @@ async function describe (context: RouteContext, name: string, isCounting: boolea
   )
   const positions = positionsOf({ members }, offsets).map(position => ({ ...position, group: name }))
   // Filter the visible topics instead of asking by name: members may read topics that the caller may not describe.
-  const visible = await context.cluster.topics(null)
   const read = new Set(positions.map(({ topic }) => topic))
+  const visible = await topicsAround(context.cluster, name, read)
   const topics = visible.filter(topic => read.has(topic.name))
+  const topicSample = await currentSamples(survey, ofTopics, { keys: topics.map(({ name }) => name) })
+  const sample: Samples = (series, key) => groupSample(series, key) ?? topicSample(series, key)
   const stableEnds = await offsetsAt(survey, topics, logEnd, 'read-committed')
   const logs = await logsOf(survey, topics)
   const lags = (await lagsOf(survey, logs, positions, ageLimits.details)).sort(byPartition)

@@ -69,7 +69,7 @@ export const jobRoutes = [
 
   route(schemas.getTube, async (context, { params, query }) => {
     const tube = await requireTube(context, params.tube, query.emptied)
-    return showTube(tube, await currentSamples(new Survey(context), sampled))
+    return showTube(tube, await currentSamples(new Survey(context), sampled, { keys: [tube.name] }))
   }),
 
   route(schemas.countKey, async (context, { params: { tube, key } }) => {

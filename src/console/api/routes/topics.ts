@@ -131,24 +131,27 @@ async function describe (
   isCounting: boolean
 ) {
   let lacksGroups = false
+  const topicFilter = topics.length === 1 ? topics[0]!.name : undefined
   const readLags = async () => {
-    const positions = await groupPositions(survey, await allGroups(survey))
+    const positions = await groupPositions(survey, await allGroups(survey, { topicFilter }))
     lacksGroups = survey.gaps.length > 0
     const logs = await logsOf(survey, topics)
     const lags = await lagsOf(survey, logs, positions, limits)
     const [stored] = isCounting ? await Promise.all([countStored(survey, logs), countUnread(survey, logs, lags)]) : []
-    return { logs, stored, lags: Map.groupBy(lags, ({ topic }) => topic) }
+    const keys = [...new Set(lags.filter(({ lagSeconds }) => lagSeconds === null).map(({ group }) => group))]
+    const groupSample = await currentSamples(survey, ['group.lagSeconds'], { keys })
+    return { logs, stored, groupSample, lags: Map.groupBy(lags, ({ topic }) => topic) }
   }
-  const [{ logs, stored, lags }, sizes, kinds, sample] = await Promise.all([
+  const [{ logs, stored, groupSample, lags }, sizes, kinds, sample] = await Promise.all([
     readLags(),
     sizesOf(survey, topics),
     kindsOf(survey, topics),
-    currentSamples(survey, ['topic.messagesIn', 'topic.messagesOut', 'group.lagSeconds'])
+    currentSamples(survey, ['topic.messagesIn', 'topic.messagesOut'], { keys: topics.map(({ name }) => name) })
   ])
   const summaries = topics.map(({ name, id, partitions }): schemas.TopicSummary => {
     const groups = Array.from(Map.groupBy(lags.get(name) ?? [], ({ group }) => group), ([group, own]) => {
       const { lagSeconds, ...lag } = lagTotals(own, logs)
-      return { group, ...lag, lagSeconds: lagSeconds ?? (sample('group.lagSeconds', group) || null) }
+      return { group, ...lag, lagSeconds: lagSeconds ?? (groupSample('group.lagSeconds', group) || null) }
     })
     const offsets = total(partitions.map(({ index }) => {
       const [start, end] = [logs.starts.get(name, index), logs.ends.get(name, index)]

@@ -1,7 +1,8 @@
 /** Finds out whether the handlers of groups fail, from their blocked keys, retry topics and dead-letter topics. */
 import { holdupsAt, leadersOf } from '../../../client/admin/blocked-keys.ts'
-import type { TopicInfo } from '../../../client/cluster/cluster.ts'
+import { type Cluster, type TopicInfo, topicsOf } from '../../../client/cluster/cluster.ts'
 import { retryNames } from '../../../client/retries/retry-names.ts'
+import { metadata } from '../../../protocol/apis/metadata.ts'
 import { chunksOf } from '../paging.ts'
 import type { Failures } from '../schemas/groups.ts'
 import { type ListedGroup, retriesInPlace } from './groups.ts'
@@ -16,6 +17,18 @@ const requestsAtOnce = 10
 
 const stemOf = (name: string): string => name.slice(0, name.lastIndexOf('.'))
 
+/** Returns the topics that the caller may describe among those that a group reads, retries in or gives up to. */
+export async function topicsAround (cluster: Cluster, group: string, read: ReadonlySet<string>): Promise<TopicInfo[]> {
+  if (read.size === 0) return []
+  const nameFilter = [...read].flatMap(topic => {
+    const { retries, deadLetters } = retryNames(topic, group)
+    return [topic, retries, `${stemOf(deadLetters)}.`]
+  })
+  const request = { topics: null, comparesBrokers: true, nameFilter }
+  const { topics } = await cluster.lookups.ask(connection => connection.request(metadata, 12, request))
+  return topicsOf(topics, cluster.username)
+}
+
 export class GroupFailures {
   readonly #lags: ReadonlyMap<string, readonly Lag[]>
   readonly #topics: ReadonlyMap<string, TopicInfo>
@@ -29,7 +42,7 @@ export class GroupFailures {
   /** By group; null if not all of its leaders have responded or were asked. */
   readonly #hasFailingKeys = new Map<string, boolean | null>()
 
-  /** @param topics  all that the caller may describe */
+  /** @param topics  those that the caller may describe; at least the ones of {@link topicsAround} */
   constructor (topics: readonly TopicInfo[], lags: ReadonlyMap<string, readonly Lag[]>) {
     this.#lags = lags
     this.#topics = new Map(topics.map(topic => [topic.name, topic]))

@@ -22,10 +22,14 @@ export interface ListedGroup {
 
 const groupsAtOnce = 500
 
-export async function allGroups (survey: Survey): Promise<ListedGroup[]> {
+/** The filter only saves work: brokers of 0.7.0 ignore it, so the caller must still pick what it wants. */
+export async function allGroups (
+  survey: Survey,
+  filter: { readonly groupFilter?: string | undefined, readonly topicFilter?: string | undefined } = {}
+): Promise<ListedGroup[]> {
   await survey.mayHave('groups', groupsTopic)
   const groups = await survey.fromBrokers('the groups', async ({ id }) => {
-    const { errorCode, groups } = await survey.context.request(listGroups, 5, {}, id)
+    const { errorCode, groups } = await survey.context.request(listGroups, 5, filter, id)
     if (errorCode !== 0) survey.note(errorName(errorCode), `broker ${id} did not report all its groups`)
     return groups.map(({ groupId, groupType, groupState }) => (
       { name: groupId, type: groupType.toLowerCase(), state: groupState, coordinator: id }

@@ -255,9 +255,19 @@ export const groupRules: Rules<GroupApi> = {
       }))
     }))
   ),
-  listGroups: listing(
-    'groups',
-    (exchange, entry, context) => showsAllGroups(exchange, entry, context) || showsGroup(exchange, entry, context)
+  listGroups: chain(
+    branch(
+      ({ topicFilter }) => topicFilter === null,
+      chain(),
+      whole(needs(Describe, named(topic, ({ topicFilter }) => topicFilter!)), ({ errorCode }) => ({
+        errorCode,
+        groups: []
+      }))
+    ),
+    listing(
+      'groups',
+      (exchange, entry, context) => showsAllGroups(exchange, entry, context) || showsGroup(exchange, entry, context)
+    )
   ),
   deleteGroups: chain(
     each('groupNames', 'results', needs(Delete, named(group, itself)), deniedGroup),

@@ -120,7 +120,7 @@ function describe (exchange: Exchange, request: MetadataRequest, context: Reques
   // Clients give up on a topic that is called unknown, unless they know to ask another broker.
   const canDenyTopics = ready && (!isInDoubt || request.comparesBrokers)
   const described = topics === null
-    ? listedTopics(exchange, context, request.relatedTo).map(topic => ({
+    ? listedTopics(exchange, context, request).map(topic => ({
       ...describeTopic(exchange, topic, context, threads),
       topicAuthorizedOperations
     }))
@@ -159,9 +159,15 @@ function shownCount ({ session }: Exchange, topic: TopicImage, { gateway }: Requ
   return session.comparesBrokers ? topic.partitions.length : gateway.newPartitions.shownCount(topic)
 }
 
-export function listedTopics (exchange: Exchange, context: RequestContext, relatedTo = ''): TopicImage[] {
+export function listedTopics (
+  exchange: Exchange,
+  context: RequestContext,
+  { relatedTo = '', nameFilter }: Partial<MetadataRequest> = {}
+): TopicImage[] {
+  const names = new Set(nameFilter)
   const source = `${relatedTo}/`
   return [...context.metadata.topics()].filter(topic =>
+    (names.size === 0 || names.has(topic.name) || names.has(topic.name.slice(0, topic.name.lastIndexOf('.') + 1))) &&
     (topic.name.includes(relatedTo) || topic.config[retrySourceKey]?.startsWith(source) === true) &&
     shownCount(exchange, topic, context) > 0
   )
