@@ -315,5 +315,12 @@ export const ownCases: readonly Case[] = [
   ...orderedCases,
   ...jobCases,
   ...scheduleCases,
-  ...clusterCases
+  ...clusterCases,
+  ...casesOf('listGroups', {
+    'of one topic': {
+      needs: ['Topic Describe'],
+      versions: [5, Infinity],
+      request: ({ name }) => ({ topicFilter: name })
+    }
+  })
 ]
