@@ -1,5 +1,6 @@
 /** Matches jobs against a search text. Brokers and all storage backends use this code, so their results agree. */
 import { bufferOf } from '../../base/buffers.ts'
+import { holdsInAnySpelling } from '../../base/text/json-escapes.ts'
 
 export const searchBounds = {
   textBytesMax: 1024,
@@ -8,20 +9,11 @@ export const searchBounds = {
   stepBytesMax: 4 * 2 ** 20
 } as const
 
-const jsonEscape = /\\(?:u[\da-fA-F]{4}|["\\/bfnrt])/g
-
 const folded = (text: string): string => text.normalize().toUpperCase()
 
-/**
- * Returns a test for jobs whose body or last error contains the text, in upper or lower case. It also reads the escapes
- * of JSON, because Python writes "é" as `\u00e9`, and PHP writes "/" as `\/`.
- */
+/** Returns a test for jobs whose body or last error contains the text, in upper or lower case. */
 export function jobMatcher (text: string): (body: Uint8Array, lastError?: string) => boolean {
   const wanted = folded(text)
   const contains = (content: string): boolean => folded(content).includes(wanted)
-  return (body, lastError = '') => {
-    const content = String(bufferOf(body))
-    return contains(content) || contains(lastError) ||
-      (content.includes('\\') && contains(content.replace(jsonEscape, escape => JSON.parse(`"${escape}"`))))
-  }
+  return (body, lastError = '') => contains(lastError) || holdsInAnySpelling(String(bufferOf(body)), contains)
 }

@@ -1,5 +1,7 @@
 import t from 'tap'
-import { filtersOf } from '../../../src/console/api/search/filter.ts'
+import type { ReceivedMessage } from '../../../src/client/reader/fetched-messages.ts'
+import { shortBytesMax } from '../../../src/console/api/bytes.ts'
+import { type FilterQuery, filtersOf } from '../../../src/console/api/search/filter.ts'
 
 t.test('conditions compare decoded numbers and times exactly', async t => {
   const cases: Array<[json: string, holding: string, failing: string]> = [
@@ -18,4 +20,25 @@ t.test('conditions compare decoded numbers and times exactly', async t => {
       true
     t.equal(`${holding} ${failing}`.split(' ').filter(holds).join(' '), holding, json)
   }
+})
+
+const message = { offset: 0, timestamp: 5, key: null, value: null, headers: [] }
+const finds = (query: FilterQuery, parts: Partial<ReceivedMessage>): boolean =>
+  filtersOf(query).every(filter => filter.matches({ ...message, ...parts }) === true)
+
+t.test('a text is found behind the escapes of JSON, wherever it is', async t => {
+  const [query, escaped] = [{ contains: ' Müller/2 ' }, Buffer.from(String.raw`"M\u00fcller\/2"`)]
+  t.ok(filtersOf(query)[0]!.mayMatch(escaped))
+  t.ok(finds(query, { key: escaped }))
+  t.ok(finds(query, { headers: [{ key: 'name', value: escaped }] }))
+  t.ok(finds(query, { value: Buffer.concat([Buffer.alloc(shortBytesMax - 4), escaped]) }), 'across two pieces')
+  t.notOk(finds(query, { value: Buffer.from(String.raw`"M\\u00fcller/2"`) }), 'an escaped backslash begins no escape')
+  const reading = { json: JSON.stringify('say "hi"'), restBytes: 0 }
+  t.equal(filtersOf({ contains: 'say "hi"' })[0]!.decoded!.value!({ reading }), true)
+})
+
+t.test('a header is found as the form for producing writes it', async t => {
+  const headers = [{ key: 'trace-id', value: Buffer.from('abc') }]
+  for (const text of ['trace-id:abc', 'trace-id: abc', ' trace-id ']) t.ok(finds({ header: [text] }, { headers }), text)
+  t.notOk(finds({ header: ['trace-id: ab'] }, { headers }))
 })

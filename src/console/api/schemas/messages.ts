@@ -133,7 +133,12 @@ export const getSubjects = endpoint({
 const conditions = (description: string) => v.optional(doc(v.pipe(v.array(text()), v.maxLength(16)), description), [])
 
 export const filtering = {
-  contains: v.optional(doc(text(), 'Text that the key, the value or a header contains, in this case.')),
+  contains: v.optional(
+    doc(
+      text(),
+      'Text that the key, the value or a header contains, in this case, also if JSON escapes it. It is trimmed.'
+    )
+  ),
   key: v.optional(doc(text(), 'The whole key.')),
   keyBase64: v.optional(doc(base64, 'The whole key, if it is not text.')),
   header: conditions('`NAME:VALUE`, or `NAME` for any value.'),
@@ -157,7 +162,7 @@ export const selecting = {
 
 export const ranging = {
   ...selecting,
-  until: v.optional(moment),
+  until: v.optional(doc(moment, 'Excludes this time. Timestamps can be out of order, so later offsets are read too.')),
   order: v.optional(doc(v.picklist(['oldest', 'newest']), 'Which messages come first.'), 'oldest')
 }
 
@@ -193,8 +198,8 @@ export const tailMessages = endpoint({
   method: 'GET',
   path: '/topics/:topic/messages/tail',
   summary: 'Follow new messages as server-sent events',
-  description: 'The events are `ready`, `message`, `skipped` with a number of `offsets`, and `problem`, which ends ' +
-    'the stream. The header Last-Event-ID, or `cursor`, continues an earlier stream.',
+  description: 'The events are `ready`, `message`, `skipped` with a number of `offsets`, `heartbeat`, and `problem`, ' +
+    'which ends the stream. The header Last-Event-ID, or `cursor`, continues after the event with that id.',
   right: 'Read on the topic',
   params: ofTopic,
   query: {
@@ -219,7 +224,11 @@ export const exportMessages = endpoint({
     ...ranging,
     format: v.optional(v.picklist(['ndjson', 'csv']), 'ndjson'),
     limit: v.optional(whole(1)),
-    undecoded: v.optional(doc(v.picklist(['fail', 'skip']), 'What to do if a filter cannot judge a message.'), 'fail')
+    undecoded: v.optional(doc(v.picklist(['fail', 'skip']), 'What to do if a filter cannot judge a message.'), 'fail'),
+    summary: v.optional(doc(
+      v.boolean(),
+      'Adds a last line of JSON with `messages`, `done` and `incomplete`, or with the `problem` that ended the export.'
+    ))
   },
   response: ['application/x-ndjson', 'text/csv']
 })

@@ -28,8 +28,6 @@ export interface SearchQuery extends FilterQuery, Partial<Showing> {
   readonly decode?: boolean
   readonly partition?: readonly number[] | undefined
   readonly from?: string | undefined
-  readonly since?: number | undefined
-  readonly until?: number | undefined
   readonly order?: 'oldest' | 'newest'
   readonly isolation: Isolation
   /** The position in each partition at which to continue an earlier search. It overrides `from`. */
@@ -51,6 +49,8 @@ export class Search {
   /** The search offsets of partitions that are unreachable now. They are copied into the next page's cursor. */
   readonly #unread = new Map<number, number>()
   #hasUnread = false
+  /** How many offsets from the cursor on were deleted before the search continued. */
+  deletedOffsets = 0
 
   /** Starts a search and fixes the offset range of each partition. Messages that arrive later are not searched. */
   static async open (
@@ -89,7 +89,7 @@ export class Search {
     }
   }
 
-  async #findRanges ({ partition: chosen, from, since, until, cursor }: SearchQuery): Promise<void> {
+  async #findRanges ({ partition: chosen, from, since, cursor }: SearchQuery): Promise<void> {
     const { topic } = this
     const { isBackwards } = this.#context
     const positions = typeof cursor === 'string' ? parseCursor(topic, cursor) : cursor
@@ -104,19 +104,20 @@ export class Search {
     this.#survey.readsArchive = indexes.some(index =>
       (starts!.get(topic.name, index) ?? Infinity) < (localStarts!.get(topic.name, index) ?? 0)
     )
-    const [sinces, untils] = await Promise.all([at(since), at(until)])
+    // No message before this offset is as new as `since`. Nothing of the kind holds for `until`: the last message of
+    // the log may be the oldest.
+    const sinces = await at(since)
     for (const index of indexes) {
-      const found = [starts, ends, sinces, untils].map(offsets => offsets?.get(topic.name, index))
+      const found = [starts, ends, sinces].map(offsets => offsets?.get(topic.name, index))
       const position = positions?.get(index)
       if (found.includes(null)) {
         this.#hasUnread = true
         if (position !== undefined) this.#unread.set(index, position)
         continue
       }
-      const [first, last] = found as [number, number]
-      const [start, end] = [found[2] ?? first, found[3] ?? last].map(offset =>
-        offset < 0 ? last : Math.min(offset, last)
-      )
+      const [first, last, sinceOffset = first] = found as [number, number, number?]
+      const start = sinceOffset < 0 ? last : Math.min(sinceOffset, last)
+      this.deletedOffsets += Math.max(0, first - (position ?? first))
       const given = from === undefined
         ? undefined
         : { earliest: first, latest: last }[from] ?? Number(from) + +isBackwards
@@ -125,8 +126,8 @@ export class Search {
       const begin = position ?? given
       this.#scans.push(
         isBackwards
-          ? new PartitionScan(this.#context, index, start!, Math.min(end!, begin ?? end!))
-          : new PartitionScan(this.#context, index, Math.max(start!, begin ?? 0), end!)
+          ? new PartitionScan(this.#context, index, start, Math.min(last, begin ?? last))
+          : new PartitionScan(this.#context, index, Math.max(start, begin ?? 0), last)
       )
     }
   }

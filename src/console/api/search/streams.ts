@@ -3,6 +3,7 @@ import { systemClock } from '../../../base/clock.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
 import type { FetchedBatches } from '../../../client/reader/fetched-messages.ts'
+import { topicRecreated } from '../../../client/reader/partition-fetcher.ts'
 import { sleep } from '../../../client/timers.ts'
 import { maybeCollectGarbage, messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
@@ -10,6 +11,8 @@ import { attachment, pageBytesMax, type Showing } from '../bytes.ts'
 import { Contents } from '../contents.ts'
 import { Output } from '../output.ts'
 import { problemOf, Refusal } from '../problem.ts'
+import type { Gap } from '../schemas/common.ts'
+import { type ExportSummary, heartbeatMs } from '../schemas/streams.ts'
 import { requirePartitions } from '../survey/survey.ts'
 import { arrivals } from './arrivals.ts'
 import { addCsvLine, csvHead } from './csv.ts'
@@ -20,8 +23,6 @@ import { throttleRead } from './read-budget.ts'
 import { Search, type SearchQuery } from './search.ts'
 import { misfitGaps, misfitKey, undecoded, Unjudged } from './unjudged.ts'
 
-/** How often an idle stream sends a keep-alive. Proxies close a response that is silent for about a minute. */
-const heartbeatMs = 15_000
 const growthMs = 5000
 /** An export waits longer for the schema registry than a page does, because it is dearer to repeat. */
 const exportWaitMs = 5000
@@ -54,7 +55,8 @@ function streamOf (chunks: AsyncGenerator<Buffer, void>, heartbeat?: string): Re
 type TailQuery = SearchQuery & Showing & { readonly rate?: number | undefined }
 
 export async function tail (context: RouteContext, topic: string, query: TailQuery): Promise<Response> {
-  const from = query.from ?? (query.since === undefined ? 'latest' : undefined)
+  // A partition that a cursor lacks was added since, so all of its messages are new.
+  const from = query.from ?? ((query.since ?? query.cursor) === undefined ? 'latest' : undefined)
   const search = await Search.open(context, topic, { ...query, from })
   const { positions } = search
   // Fail now if a partition is unreachable, because the stream would never show that partition's messages.
@@ -63,19 +65,15 @@ export async function tail (context: RouteContext, topic: string, query: TailQue
     const detail = `partition ${missing} of ${topic} has no reachable leader; retry, or choose other partitions`
     throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, detail)
   }
-  return new Response(streamOf(tailEvents(context, search, query), ': still open\n\n'), {
+  return new Response(streamOf(tailEvents(context, search, query), 'event: heartbeat\ndata: {}\n\n'), {
     // `x-accel-buffering: no` keeps nginx from buffering the events.
     headers: { 'content-type': 'text/event-stream', 'cache-control': 'no-store', 'x-accel-buffering': 'no' }
   })
 }
 
-/** Formats a server-sent event. The JSON has no line breaks, so a message cannot end an event or forge one. */
-const addEvent = (output: Output, name: string, data: object): Output =>
-  output.add(`event: ${name}\ndata: `).addJson(data).add('\n\n')
-
 async function* tailEvents (
   context: RouteContext,
-  { topic, positions: first }: Search,
+  { topic, positions: first, deletedOffsets }: Search,
   query: TailQuery
 ): AsyncGenerator<Buffer, void> {
   const { cluster, signal } = context
@@ -83,25 +81,37 @@ async function* tailEvents (
   const [filters, contents] = [filtersOf(query), new Contents(context, topic.name, query)]
   const positions = new Map(first)
   const id = (): string => `id: ${formatCursor(topic, positions)}\n`
+  /**
+   * Each event has the position after it as its id, so a stream that is cut anywhere continues exactly there. The JSON
+   * has no line breaks, so a message cannot end an event or forge one.
+   */
+  const addEvent = (output: Output, name: string, data: object, prefix = id()): Output =>
+    output.add(`${prefix}event: ${name}\ndata: `).addJson(data).add('\n\n')
   const options = { isolation, growthMs: query.partition === undefined ? growthMs : undefined }
   let [secondEndMs, count, hasWarned] = [0, 0, false]
 
   /** Writes the events for fetched batches from the partition's position on, up to the size of a page. */
   async function read (fetched: FetchedBatches, output: Output): Promise<'end' | 'full' | 'rate'> {
     const { partition } = fetched
-    const unjudged = new Unjudged()
-    const onSkip = unjudged.add.bind(unjudged)
+    let unjudged = new Unjudged()
+    const onSkip: Unjudged['add'] = (...skip) => unjudged.add(...skip)
+    const addSkipped = (more: readonly Gap[] = []): void => {
+      for (const gap of [...unjudged.gaps, ...more]) addEvent(output, 'skipped', { ...gap, offsets: gap.messages ?? 0 })
+      unjudged = new Unjudged()
+    }
     const rest = { ...fetched, offset: positions.get(partition)! }
     try {
       for await (const { matches, nextOffset } of searchBatches(rest, { filters, contents, onSkip })) {
         if (systemClock.monotonicMs() >= secondEndMs) [secondEndMs, count] = [systemClock.monotonicMs() + 1000, 0]
         for await (const message of matches) {
           positions.set(partition, message.offset)
+          addSkipped()
           if (output.bytes >= pageBytesMax) return 'full'
           if (++count > rate) return 'rate'
-          addEvent(output, 'message', await showMessage({ ...message, partition }, contents))
+          const shown = await showMessage({ ...message, partition }, contents)
           contents.release()
           positions.set(partition, message.offset + 1)
+          addEvent(output, 'message', shown)
         }
         positions.set(partition, nextOffset)
         if (output.bytes >= pageBytesMax) return 'full'
@@ -110,9 +120,7 @@ async function* tailEvents (
     } finally {
       const misfits = hasWarned ? [] : filters.flatMap(({ key }) => misfitGaps(key?.misfit))
       hasWarned ||= misfits.length > 0
-      for (const gap of [...unjudged.gaps, ...misfits]) {
-        addEvent(output, 'skipped', { ...gap, offsets: gap.messages ?? 0 })
-      }
+      addSkipped(misfits)
     }
   }
 
@@ -126,7 +134,7 @@ async function* tailEvents (
         const output = new Output()
         stop = await read(fetched, output)
         messageMemory.keep(context, output.bytes)
-        if (output.bytes > 0 || stop === 'rate') yield* output.add(`${id()}\n`).chunks()
+        yield* output.chunks()
         messageMemory.keep(context, 0)
         if (stop === 'rate') return
       }
@@ -134,28 +142,37 @@ async function* tailEvents (
     }
   }
 
-  const event = (name: string, data: object, prefix = id()) => addEvent(new Output().add(prefix), name, data).chunks()
+  const event = (name: string, data: object) => addEvent(new Output(), name, data).chunks()
+  const skipped = (offsets: number, detail: string) => offsets > 0 ? event('skipped', { offsets, detail }) : []
   try {
+    yield* skipped(deletedOffsets, 'they were deleted before the stream continued')
     yield* event('ready', { partitions: [...positions.keys()] })
     for (yield* follow(); !signal.aborted; yield* follow()) {
       await sleep(secondEndMs - systemClock.monotonicMs(), signal)
       const latest = await Search.open(context, topic.name, { isolation, partition: query.partition, from: 'latest' })
+      if (latest.topic.id !== topic.id) throw topicRecreated(topic.name)
       let offsets = 0
       for (const [partition, end] of latest.positions) {
-        offsets += Math.max(0, end - (positions.get(partition) ?? end))
-        positions.set(partition, end)
+        // The end that a new leader reports can lie before what was already sent.
+        const position = positions.get(partition) ?? 0
+        offsets += Math.max(0, end - position)
+        positions.set(partition, Math.max(position, end))
       }
-      yield* event('skipped', { offsets, detail: `more than ${rate} messages matched within a second` })
+      yield* skipped(offsets, `more than ${rate} messages matched within a second`)
     }
   } catch (error) {
-    if (!signal.aborted) yield* event('problem', problemOf(error), '')
+    // It has no id, because the positions may have passed messages that were never sent.
+    if (!signal.aborted) yield* addEvent(new Output(), 'problem', problemOf(error), '').chunks()
   }
 }
+
+const skippable = [undecoded, 'MESSAGE_TOO_LARGE']
 
 type ExportQuery = SearchQuery & Showing & {
   readonly format: 'ndjson' | 'csv'
   readonly limit?: number | undefined
   readonly undecoded: 'fail' | 'skip'
+  readonly summary?: boolean | undefined
 }
 
 export async function download (context: RouteContext, topic: string, query: ExportQuery): Promise<Response> {
@@ -175,19 +192,29 @@ export async function download (context: RouteContext, topic: string, query: Exp
     }
     const { items: { length }, done, incomplete } = await search.page(Math.min(left, 1000), write, waitMs)
     messageMemory.keep(context, output.bytes + search.heldBytes)
-    const gap = incomplete.find(({ code }) => code !== misfitKey && (code !== undecoded || !skips))
-    if (gap === undefined) return { output, left: done ? 0 : left - length, incomplete }
-    const advice = gap.code === undecoded ? '; undecoded=skip leaves them out' : ''
+    const gap = incomplete.find(({ code }) => code !== misfitKey && !(skips && skippable.includes(code)))
+    if (gap === undefined) return { output, length, done, left: done ? 0 : left - length, incomplete }
+    const advice = skippable.includes(gap.code) ? '; undecoded=skip leaves them out' : ''
     throw new Refusal(503, gap.code, `the export would be incomplete: ${gap.detail}${advice}`)
   }
   // Read the first page before responding, so that its failure can still be reported as an HTTP error status.
   const firstPage = await nextPage(limit)
   async function* chunks (): AsyncGenerator<Buffer, void> {
     if (format === 'csv') yield Buffer.from(csvHead(hasRegistry))
-    for (let page = firstPage;; page = await nextPage(page.left, Infinity)) {
-      yield* page.output.chunks()
-      if (page.left === 0) return
+    let summary: ExportSummary
+    try {
+      let [page, messages] = [firstPage, 0]
+      for (;; page = await nextPage(page.left, Infinity)) {
+        yield* page.output.chunks()
+        messages += page.length
+        if (page.left === 0) break
+      }
+      summary = { messages, done: page.done, incomplete: page.incomplete }
+    } catch (error) {
+      if (!query.summary) throw error
+      summary = { problem: problemOf(error) }
     }
+    if (query.summary) yield Buffer.from(JSON.stringify(summary))
   }
   const type = format === 'csv' ? 'text/csv; charset=utf-8' : 'application/x-ndjson'
   const response = attachment(streamOf(chunks()), type, `${topic}.${format}`)
