@@ -4,7 +4,7 @@ import { useEffect } from 'preact/hooks'
 import type { Finding, Gap } from '../../api/schemas/common.ts'
 import { type Polled, polls } from '../state/polling.ts'
 import type { Problem } from '../state/request.ts'
-import { type Call, urlOf } from '../text/command.ts'
+import { urlOf } from '../text/command.ts'
 import { sentence } from '../text/format.ts'
 import { visible } from '../text/visible.ts'
 import { Button, Empty, Notice, type Parent } from './basics.tsx'
@@ -109,11 +109,8 @@ export function Failure ({ problem }: { problem: Problem }): VNode {
   return <Notice tone='bad' title={problem.status === 403 ? 'Refused.' : 'Failed.'}>{sentence(problem.message)}</Notice>
 }
 
-/** The current view's one-off requests, such as a search. They are tracked to be shown as curl commands. */
-export const viewCalls = new Set<Call>()
-
 function showCommands (): void {
-  const calls = [...viewCalls, ...polls.value.filter(poll => !poll.options.isBackground).map(poll => poll.call)]
+  const calls = polls.value.filter(poll => !poll.options.isBackground).map(poll => poll.call)
   openDialog(
     <Dialog title='This view as commands' kind='wide'>
       <div class='body'>

@@ -1,35 +1,33 @@
 /** The messages of a topic: a search or a live tail, with the same filters. */
 import type { VNode } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import type { Message } from '../../../api/schemas/messages.ts'
 import type { TopicDetails } from '../../../api/schemas/topics.ts'
-import { Opener } from '../../components/action.tsx'
-import { Button, Card, Empty } from '../../components/basics.tsx'
+import { Button, Card, Empty, Notice } from '../../components/basics.tsx'
 import { DecodeErrors, Excerpt, excerptBytes } from '../../components/bytes.tsx'
 import { Command } from '../../components/code.tsx'
-import { AddressForm, Checkbox, Input, momentOf, Row, Select, type Values } from '../../components/fields.tsx'
+import { openDialog } from '../../components/dialog.tsx'
+import { AddressForm, Checkbox, Input, Row, Select } from '../../components/fields.tsx'
 import { Icon } from '../../components/icon.tsx'
-import { Failure, Gaps, viewCalls } from '../../components/page.tsx'
+import { Failure, Gaps } from '../../components/page.tsx'
 import { linkColumn, numberColumn, Table } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
-import { api, type QueryFor } from '../../state/api.ts'
+import { api } from '../../state/api.ts'
 import { actionsDone, isSelecting } from '../../state/polling.ts'
 import { useStore } from '../../state/store.ts'
-import { type Call, urlOf } from '../../text/command.ts'
 import { bytes, count, dateTime, plural } from '../../text/format.ts'
+import { Export } from './export.tsx'
 import { unjudgedIn } from './gaps.ts'
-import { Export, MessageDrawer } from './message.tsx'
+import { MessageDrawer } from './message.tsx'
 import { messagesMax, pageMessages, useSearch } from './search.ts'
-import { tailMessagesMax, useTail } from './tail.ts'
+import { filtersOf, rangeOf } from './selection.ts'
+import { useTail } from './tail.ts'
 
 const rareFields = ['key', 'header', 'json', 'offset', 'since', 'until', 'uncommitted']
-/** The live tail shows at most this many messages per second. */
-const tailRate = 50
 
 export function Messages ({ topic }: { topic: TopicDetails }): VNode {
   const { query, change } = useAddress()
   const [submits, setSubmits] = useState(0)
-  const [isOpenAtFirst] = useState(rareFields.some(name => name in query))
   const isLive = query.live !== undefined
   return <Card>
     <AddressForm isFilter onSubmit={() => setSubmits(submits + 1)}>
@@ -39,11 +37,11 @@ export function Messages ({ topic }: { topic: TopicDetails }): VNode {
           label='Contains'
           initial={query.text}
           placeholder='Text in the key, value or headers' />
-        <Select
+        {!isLive && <Select
           name='order'
           label='Order'
           initial={query.order}
-          options={[['', 'Newest first'], ['oldest', 'Oldest first']]} />
+          options={[['', 'Newest first'], ['oldest', 'Oldest first']]} />}
         <Input name='partition' label='Partition' initial={query.partition} type='number' min={0} placeholder='All' />
         <div class='actions'>
           <button type='submit' class='button primary'>
@@ -54,58 +52,48 @@ export function Messages ({ topic }: { topic: TopicDetails }): VNode {
             : <button key='start' type='submit' class='button' name='live' value='true'>
               <Icon name='play' />Live tail
             </button>}
-          <Opener icon='download' dialog={<Export topic={topic.name} query={rangeOf(query)} />}>Export</Opener>
+          <button
+            type='button'
+            class='button'
+            onClick={event => event.currentTarget.form!.reportValidity() && openDialog(<Export topic={topic.name} />)}>
+            <Icon name='download' />Export
+          </button>
         </div>
       </Row>
-      <details open={isOpenAtFirst}>
-        <summary>More filters</summary>
-        <div class='stack'>
-          <Row>
-            <Input name='key' label='Key' initial={query.key} hint='The whole key.' />
-            <Input name='header' label='Header' initial={query.header} hint='name:value, or only the name.' />
-            <Input
-              name='json'
-              label='JSON field'
-              initial={query.json}
-              hint='Such as items[0].price>=20, with = != ~ < >' />
-          </Row>
-          <Row>
-            <Input name='offset' label='From offset' initial={query.offset} type='number' min={0} />
-            <Input name='since' label='Since' initial={query.since} type='datetime-local' step={1} />
-            <Input name='until' label='Until' initial={query.until} type='datetime-local' step={1} />
-          </Row>
-          <Checkbox name='uncommitted' label='Include open and aborted transactions' initial={'uncommitted' in query} />
-        </div>
-      </details>
+      <MoreFilters />
     </AddressForm>
     {isLive ? <Live topic={topic.name} /> : <Found topic={topic} submits={submits} />}
     {query.message !== undefined && <MessageDrawer key={query.message} topic={topic.name} position={query.message} />}
   </Card>
 }
 
-function filtersOf ({ text, key, header, json, partition, uncommitted }: Values) {
-  return {
-    contains: text,
-    key,
-    header: header === undefined ? undefined : [header],
-    json: json === undefined ? undefined : [json],
-    partition: partition === undefined ? undefined : [Number(partition)],
-    isolation: uncommitted === undefined ? undefined : 'read-uncommitted' as const
-  }
-}
-
-function rangeOf (query: Values): QueryFor<'GET /topics/:topic/messages/export'> {
-  const order = query.order === 'oldest' ? 'oldest' : 'newest'
-  return { ...filtersOf(query), order, from: query.offset, since: momentOf(query.since), until: momentOf(query.until) }
-}
-
-function useViewCall (call: Call): void {
-  useEffect(() => {
-    viewCalls.add(call)
-    return () => {
-      viewCalls.delete(call)
-    }
-  }, [urlOf(call)])
+function MoreFilters (): VNode {
+  const { query } = useAddress()
+  const isUsed = rareFields.some(name => name in query)
+  // The fields never close by themselves, as the user may be about to fill another.
+  const hasBeenUsed = useRef(false)
+  return <details open={hasBeenUsed.current ||= isUsed}>
+    <summary>More filters</summary>
+    <div class='stack'>
+      <Row>
+        <Input name='key' label='Key' initial={query.key} hint='The whole key.' />
+        <Input name='header' label='Header' initial={query.header} hint='name: value, or only the name.' />
+        <Input name='json' label='JSON field' initial={query.json} hint='Such as items[0].price>=20, with = != ~ < >' />
+      </Row>
+      {query.live === undefined && <Row>
+        <Input name='offset' label='From offset' initial={query.offset} type='number' min={0} />
+        <Input name='since' label='Since' initial={query.since} type='datetime-local' step={1} />
+        <Input
+          name='until'
+          label='Until'
+          initial={query.until}
+          type='datetime-local'
+          step={1}
+          hint='In a large topic, “Oldest first” finds a period sooner.' />
+      </Row>}
+      <Checkbox name='uncommitted' label='Include open and aborted transactions' initial={'uncommitted' in query} />
+    </div>
+  </details>
 }
 
 function Found ({ topic: { name, offsets: stored }, submits }: { topic: TopicDetails, submits: number }): VNode {
@@ -117,7 +105,6 @@ function Found ({ topic: { name, offsets: stored }, submits }: { topic: TopicDet
   const [progress, search] = useSearch(call, `${submits} ${useStore(actionsDone)} ${stored === 0}`)
   const { messages, scanned, remaining, isRunning, isDone, problem } = progress
   const unjudged = unjudgedIn(progress.gaps)
-  useViewCall(call)
   const empty = stored === 0
     ? <Empty
       icon='topics'
@@ -132,8 +119,7 @@ function Found ({ topic: { name, offsets: stored }, submits }: { topic: TopicDet
     {problem && <Failure problem={problem} />}
     <Gaps gaps={progress.gaps} />
     <DecodeErrors of={messages.flatMap(({ key, value }) => [value, key])} />
-    {messages.length > 0 ? <MessageTable messages={messages} /> : isDone && empty}
-    <footer aria-busy={isRunning}>
+    <div class='toolbar' aria-busy={isRunning}>
       <span role='status'>
         {isRunning ? 'Searching… ' : ''}
         {plural(messages.length, 'message')} found in {isDone && unjudged === 0
@@ -144,35 +130,42 @@ function Found ({ topic: { name, offsets: stored }, submits }: { topic: TopicDet
       {isRunning && <Button onClick={() => search.stop()}>Stop</Button>}
       {!isRunning && !isDone && messages.length < messagesMax &&
         <Button onClick={() => search.continue()}>Search further</Button>}
-    </footer>
+    </div>
+    {messages.length > 0 ? <MessageTable messages={messages} /> : isDone && empty}
   </>
 }
 
 function Live ({ topic }: { topic: string }): VNode {
-  const call = api('GET /topics/:topic/messages/tail', {
-    topic,
-    query: { ...filtersOf(useAddress().query), rate: tailRate, truncate: excerptBytes }
-  })
   const list = useRef<HTMLDivElement>(null)
   const isHeld = (): boolean => isSelecting.value || (list.current?.querySelector('.table')?.scrollTop ?? 0) > 0
-  const { messages, skipped, gaps, isConnected, problem } = useTail(topic, call, isHeld)
-  useViewCall(call)
+  const [tail, held] = useTail(topic, { ...filtersOf(useAddress().query), truncate: excerptBytes }, isHeld)
+  const { messages, received, skipped, isConnected, problem } = tail
   return <div class='loaded' ref={list}>
-    {problem && <Failure problem={problem} />}
-    <Gaps gaps={gaps} />
+    {problem && tail.loadedMs === undefined && <Failure problem={problem} />}
+    {tail.isRecreated && <Notice tone='warning' title='The topic was deleted and created again.'>
+      The list begins with the first message of the new topic. The last ones of the old topic may never have been shown.
+    </Notice>}
+    {Object.entries(skipped).map(([reason, offsets]) =>
+      <Notice key={reason} tone='warning' title={`Skipped up to ${plural(offsets, 'message')},`}>
+        because {reason}.
+      </Notice>
+    )}
+    <Gaps gaps={tail.gaps} />
     <DecodeErrors of={messages.flatMap(({ key, value }) => [value, key])} />
-    {messages.length > 0
-      ? <MessageTable messages={messages} />
-      : <Empty icon='play' title='Waiting for new messages'>They appear here as soon as they are committed.</Empty>}
-    <footer>
+    <div class='toolbar'>
       <span class={`freshness ${isConnected ? 'good' : 'warning'}`} role='status'>
         {isConnected ? 'Following the topic' : 'Connecting…'}
       </span>
-      <span>
-        {skipped > 0 && `Skipped ${plural(skipped, 'offset')} to keep up. `}
-        The newest {tailMessagesMax} are kept. Scroll down to hold the list.
+      <span class='muted'>
+        {received > messages.length && `The list has dropped ${plural(received - messages.length, 'older message')}. `}
+        {held > 0
+          ? `It is held, and lacks ${plural(held, 'new message')}. Scroll up and select no text to let it run.`
+          : 'Scroll down to hold the list.'}
       </span>
-    </footer>
+    </div>
+    {messages.length > 0
+      ? <MessageTable messages={messages} />
+      : <Empty icon='play' title='Waiting for new messages'>They appear here as soon as they are committed.</Empty>}
   </div>
 }
 

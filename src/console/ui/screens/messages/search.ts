@@ -1,7 +1,9 @@
 /** Searches a topic. Each request searches for a few seconds, and the next continues from the cursor it returns. */
-import { useLayoutEffect, useMemo } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useMemo } from 'preact/hooks'
 import type { Gap } from '../../../api/schemas/common.ts'
 import type { Message, SearchResult } from '../../../api/schemas/messages.ts'
+import { nowMs } from '../../state/clock.ts'
+import { refreshMs, useSource } from '../../state/polling.ts'
 import { Problem, send } from '../../state/request.ts'
 import { Store, useStore } from '../../state/store.ts'
 import type { Call } from '../../text/command.ts'
@@ -16,6 +18,8 @@ export interface Progress {
   readonly isDone: boolean
   readonly gaps: readonly Gap[]
   readonly problem?: Problem | undefined
+  /** When the first page arrived. */
+  readonly loadedMs?: number
 }
 
 export const pageMessages = 50
@@ -51,7 +55,7 @@ export class Search {
           signal
         )
         if (signal.aborted) return
-        const { messages, scanned, gaps } = this.progress.value
+        const { messages, scanned, gaps, loadedMs = nowMs() } = this.progress.value
         this.#cursor = page.cursor
         wanted -= page.items.length
         this.#update({
@@ -59,6 +63,7 @@ export class Search {
           scanned: scanned + page.scanned.offsets,
           remaining: page.remaining,
           isDone: page.done,
+          loadedMs,
           gaps: addGaps(gaps, page.incomplete)
         })
         if (page.done || (page.incomplete.length > 0 && page.scanned.offsets === 0)) break
@@ -79,12 +84,19 @@ export class Search {
   }
 }
 
-/** Starts the search anew whenever `call` or `run` changes. */
+/** Starts the search anew whenever `call` or `run` changes. It continues by itself after an outage. */
 export function useSearch (call: Call<SearchResult>, run: string): [Progress, Search] {
   const search = useMemo(() => new Search(call), [JSON.stringify(call), run])
   useLayoutEffect(() => {
     search.continue()
     return () => search.stop()
   }, [search])
-  return [useStore(search.progress), search]
+  const progress = useStore(search.progress)
+  const { problem, loadedMs } = progress
+  useEffect(() => {
+    const timer = problem?.isOutage ? setTimeout(() => search.continue(), refreshMs) : undefined
+    return () => clearTimeout(timer)
+  }, [search, problem])
+  useSource(call, { problem, loadedMs }, { isConstant: true })
+  return [progress, search]
 }
