@@ -126,7 +126,7 @@ async function fill (kafka: Planter): Promise<void> {
   await Promise.all([...plain, 'returned', 'skipped', 'again', 'sized'].map(async name => {
     const config = {
       'cleanup.policy': name === 'returned' ? 'compact' : 'delete',
-      'retention.ms': '1d',
+      'retention.ms': name === 'returned' ? '-1' : '1d',
       'retention.bytes': { sized: '1B', start: '1GB' }[name] ?? '-1'
     }
     await admin.createTopic({ name, partitions: 1, config })

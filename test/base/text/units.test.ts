@@ -5,7 +5,9 @@ import {
   exactSize,
   formatBytes,
   missingUnit,
+  parseByteRate,
   parseDuration,
+  parseDurationWithUnit,
   parseSize
 } from '../../../src/base/text/units.ts'
 
@@ -112,4 +114,22 @@ t.test('what is formatted reads back within a rounding', async t => {
     const back = parseSize(formatBytes(bytes))
     return back !== undefined && Math.abs(back - bytes) <= bytes * 0.05
   })))
+})
+
+t.test('a text needs its unit, unless it is 0', async t => {
+  const values = ['0', '90s', ' 1h 30m ', 60, '60', ' 60 ', '0.5', '']
+  t.strictSame(values.map(parseDurationWithUnit), [
+    0,
+    90_000,
+    5_400_000,
+    60,
+    undefined,
+    undefined,
+    undefined,
+    undefined
+  ])
+})
+
+t.test('a rate is a size, with or without its period', async t => {
+  t.strictSame(['50MB', '50 MB/s', 7, '50MB/h'].map(parseByteRate), [50e6, 50e6, 7, undefined])
 })

@@ -17,14 +17,16 @@ const values = [randomBytes(1_000_000).toString('hex'), 'x'.repeat(6_000_000)]
 export async function fillHistory (kafka: RingMQ): Promise<void> {
   const admin = kafka.admin()
   await admin.createTopic({ name: '__debezium-heartbeat.db' })
-  await admin.createTopic({ name: topic, config: { 'max.message.bytes': '5000000' } })
+  // The SDK refuses a setting that another one turns off, so each is set while it can act.
+  const compaction = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0.0001' }
+  await admin.createTopic({ name: topic, config: { 'max.message.bytes': '5000000', ...compaction } })
+  await admin.alterTopic(topic, { 'cleanup.policy': null })
   const producer = kafka.producer({ compression: 'gzip' })
   for (const value of values) await producer.send({ topic, value, timestamp })
   await admin.resetOffsets(group, { topic, to: 'latest' })
+  await admin.alterTopic(topic, { 'message.timestamp.before.max.ms': '1d' })
   await admin.alterTopic(topic, {
     'min.insync.replicas': '2',
-    'min.cleanable.dirty.ratio': '0.0001',
-    'message.timestamp.before.max.ms': '1d',
     'message.timestamp.type': 'LogAppendTime',
     preallocate: 'true'
   })
