@@ -42,7 +42,7 @@ for (const line of examples(/^bench scaling/)) {
 t.test('another broker gets the same load, the disk space ends each run, and no topic stays', async t => {
   const other = await openBroker(t, { threads: 1, logFlush: 'always' })
   const line = `bench scaling --threads 1 --duration 1h --disk-space 4MiB --json --compare ${other.address}`
-  const { stdout, stderr } = await ringmq([...argsOf(line, t.testdir()), '--warm-up', '10ms'])
+  const { stdout, stderr } = await ringmq([...line.split(' '), '--dir', t.testdir(), '--warm-up', '10ms'])
   const both = { brokerThreads: 1, partitions: 2, connections: 32, messagesPerSecond: /^[1-9]/ }
   t.match(JSON.parse(String(stdout)), {
     valueBytes: 100,

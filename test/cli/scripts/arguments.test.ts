@@ -9,10 +9,10 @@ import { commands } from './command-tree.ts'
 
 const disarm = (command: Command): unknown =>
   command.commands.length === 0 ? command.action(() => {}) : command.commands.map(disarm)
-const program = buildProgram()
-disarm(program)
 
 async function parse (...args: string[]): Promise<{ code: number, stderr: string }> {
+  const program = buildProgram()
+  disarm(program)
   const errors = t.capture(console, 'error')
   const code = await runWith(program, args).finally(() => errors.restore())
   return { code, stderr: errors().map(({ args }) => args.join(' ')).join('\n') }

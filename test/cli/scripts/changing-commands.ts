@@ -84,8 +84,9 @@ export const rows: readonly Row[] = [
   row('topic add-partitions old --partitions 3 --force', ...fresh),
   row('topic delete-records old --partition 1 --before 2', ...filled),
   row(
-    'produce orders a --count 2 --partition 1 --key k --header h=v --timestamp 2026-01-01 --key-hash crc32 --compression gzip --acks all'
+    'produce orders a --count 2 --partition 1 --key k --header h=v --timestamp 2026-01-01 --compression gzip --acks all'
   ),
+  row('produce orders a --key k --key-hash crc32'),
   row(
     'produce once a --idempotency-key paid',
     'topic delete once',
