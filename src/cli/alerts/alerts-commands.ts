@@ -4,7 +4,7 @@ import type { Silence } from '../../protocol/domain/alert.ts'
 import { type UnavailableSource, MonitorAdmin } from '../../client/admin/monitor-admin.ts'
 import type { ListedAlert } from '../../client/admin/monitor-merge.ts'
 import { type ClientFlags, noteDoubt, type Session } from '../client-session.ts'
-import { commandLine } from '../command-line.ts'
+import { commandLine, withCommandLines } from '../command-line.ts'
 import { CliError } from '../failure.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
@@ -30,7 +30,7 @@ export async function listAlerts ({ cluster, config }: Session, flags: AlertsFla
   const delay = firing.length === 0 ? 'may wait for minutes before it fires' : 'resolves some seconds after its cause'
   printNote(`note: an alert ${delay}; for the present state, run: ${commandLine('cluster status', config)}`)
   for (const [rule, remedy] of new Map(firing.map(({ rule, remedy }) => [rule, remedy]))) {
-    printLine(`${rule}: ${remedy}`)
+    printLine(`${rule}: ${withCommandLines(remedy, config)}`)
   }
   if (silences.length > 0) console.log(silencesAsText(silences, nowMs))
   for (const { broker, name, error } of webhooks) {
