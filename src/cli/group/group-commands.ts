@@ -10,7 +10,13 @@ import type { ClientFlags, Session } from '../client-session.ts'
 import { CliError, exitCode, noSuchPartition, notFoundError, usageError } from '../failure.ts'
 import { reject } from '../terminal/times.ts'
 import { changesAsText, expiryNotes, groupAsJson, groupAsText, groupsAsJson, groupsAsText } from './group-view.ts'
-import { planReset, type ResetPartition, resetPartitionsOf, type Target } from '../../client/admin/offset-reset.ts'
+import {
+  defaultTopics,
+  planReset,
+  type ResetPartition,
+  resetPartitionsOf,
+  type Target
+} from '../../client/admin/offset-reset.ts'
 import { parseTarget, parseTopic, type TargetFlags, type TopicChoice } from './offset-reset.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
@@ -102,7 +108,14 @@ export async function resetOffsets (session: Session, flags: GroupFlags): Promis
   const committed = await admin.offsets(name, group?.type)
   const partitions = await retrying(
     cluster.timeoutMs,
-    () => partitionsToReset(session, choices ?? topicsOf(committed), committed, target, choices === undefined),
+    () =>
+      partitionsToReset(
+        session,
+        choices ?? allTopics(name, committed, target),
+        committed,
+        target,
+        choices === undefined
+      ),
     error => error instanceof BrokerError && error.canRetry
   )
   if (partitions.length === 0) {
@@ -156,11 +169,11 @@ async function partitionsToReset (
   return [...new Map(found.flat().map(one => [`${one.topic}/${one.partition}`, one])).values()]
 }
 
-const topicsOf = (offsets: readonly GroupOffset[]): TopicChoice[] =>
-  [...Map.groupBy(offsets, ({ topic }) => topic)].map(([topic, same]) => ({
-    topic,
-    partitions: same.map(({ partition }) => partition)
-  }))
+function allTopics (group: string, offsets: readonly GroupOffset[], target: Target): TopicChoice[] {
+  const byTopic = Map.groupBy(offsets, ({ topic }) => topic)
+  return defaultTopics(group, [...byTopic.keys()], target)
+    .map(topic => ({ topic, partitions: byTopic.get(topic)!.map(({ partition }) => partition) }))
+}
 
 export async function deleteGroup (session: Session, flags: GroupFlags): Promise<void> {
   const name = oneGroup(flags)

@@ -72,7 +72,7 @@ export function addGroupCommands (program: Command): void {
     'reset-offsets mailers --share --topic orders --to-earliest --execute'
   ], commands => commands.resetOffsets)
     .option('--topic <topic>', 'topic, or TOPIC:0,1,2 for some of its partitions; repeat it for more', collect)
-    .option('--all-topics', 'all partitions for which the group has committed offsets')
+    .option('--all-topics', 'all partitions with committed offsets; those of retry topics only with --to-latest')
     .option('--to-earliest', 'to the oldest message')
     .option('--to-latest', 'to the end: only new messages will be read')
     .option('--to-offset <offset>', 'to this offset')

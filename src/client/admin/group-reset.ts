@@ -1,5 +1,4 @@
 /** Implements `admin.resetOffsets`. */
-import { derivedName, retrySuffix } from '../../protocol/domain/dead-letters.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { topicsOf } from '../cluster/topic-ids.ts'
@@ -8,7 +7,7 @@ import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { Place } from '../reader/find-offsets.ts'
 import type { ReadFrom } from '../reader/reader.ts'
 import { byPartition, GroupAdmin, memberErrors } from './group-admin.ts'
-import { planReset, resetPartitionsOf, type Target } from './offset-reset.ts'
+import { defaultTopics, planReset, resetPartitionsOf, type Target } from './offset-reset.ts'
 
 /** Options of `admin.resetOffsets`. */
 export interface ResetOffsetsOptions {
@@ -50,11 +49,11 @@ export async function resetGroup (
   }
   const type = share === true ? 'share' : found
   const committed = await admin.offsets(group, found)
+  const target = targetOf(to)
   const names = topic === undefined
-    ? (await cluster.existingTopics(defaultTopics(group, topicsOf(committed), to))).map(({ name }) => name)
+    ? (await cluster.existingTopics(defaultTopics(group, topicsOf(committed), target))).map(({ name }) => name)
     : [topic]
   if (names.length === 0) throw new RingMQError('NOT_FOUND', `group ${group} has no committed offsets; name a topic`)
-  const target = targetOf(to)
   const planned = await Promise.all(names.map(name =>
     cluster.askLeaders(name, async info => {
       const { length } = info.partitions
@@ -73,12 +72,6 @@ export async function resetGroup (
     throw new BrokerError(ErrorCode.NON_EMPTY_GROUP, `group ${group} has members; close its consumers first`)
   }
   return changes
-}
-
-/** Rewinding a retry topic too would deliver a message once more for each time that it has ever failed. */
-function defaultTopics (group: string, topics: readonly string[], to: number | Place): string[] {
-  const retries = new Set(topics.map(topic => derivedName({ topic, group }, retrySuffix)))
-  return topics.filter(topic => to === 'latest' || !retries.has(topic))
 }
 
 function targetOf (to: number | Place): Target {

@@ -3,7 +3,7 @@
  * arrived: its move may have been cancelled, replaced or dropped from the plan.
  */
 import { safeReplicas } from '../../protocol/domain/placement/risks.ts'
-import { type InTopic, keyOf } from './cluster-admin.ts'
+import { type BrokerStatus, type ClusterStatus, type InTopic, keyOf } from './cluster-admin.ts'
 import type { PlacementView } from './placement-view.ts'
 
 /** Where a partition should end up. */
@@ -66,11 +66,18 @@ export function drainOutcome (id: number, { status, partitions, unlistedCount }:
   const visible = [...partitions.values()].filter(({ replicas }) => replicas.includes(id)).length
   // The controller's count includes hidden topics. Before 0.5.0 it lacks the replicas that are on their way out.
   const hidden = partitions.size < status.partitions ? unlistedCount : 0
-  const isUp = (voter: number): boolean => status.brokers.some(({ nodeId, fenced }) => nodeId === voter && !fenced)
-  const voters = status.voters.map(({ nodeId }) => nodeId)
   return {
     kind: 'draining',
     replicasLeft: Math.max(visible, broker.replicas + hidden),
-    isVoteNeeded: voters.includes(id) && 2 * voters.filter(one => one !== id && isUp(one)).length <= voters.length
+    isVoteNeeded: isVoteNeeded(id, status)
   }
+}
+
+export const isDrained = ({ nodeId, draining, replicas }: BrokerStatus, status: ClusterStatus): boolean =>
+  draining && replicas === 0 && !isVoteNeeded(nodeId, status)
+
+function isVoteNeeded (id: number, status: ClusterStatus): boolean {
+  const isUp = (voter: number): boolean => status.brokers.some(({ nodeId, fenced }) => nodeId === voter && !fenced)
+  const voters = status.voters.map(({ nodeId }) => nodeId)
+  return voters.includes(id) && 2 * voters.filter(one => one !== id && isUp(one)).length <= voters.length
 }

@@ -1,4 +1,5 @@
 /** Computes the new offset of each partition when a group's offsets are reset. */
+import { derivedName, retrySuffix } from '../../protocol/domain/dead-letters.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Cluster, OffsetRange, TopicInfo } from '../cluster/cluster.ts'
 import { BrokerError } from '../errors/broker-error.ts'
@@ -29,6 +30,15 @@ export interface ResetPartition {
   readonly range: OffsetRange
   /** The first offset at or after the target time, or -1 if there is none. Undefined unless resetting to a time. */
   readonly fromTime: number | undefined
+}
+
+/**
+ * Returns which of a group's topics a reset covers if it names none. Rewinding a retry topic too would deliver a
+ * message once more for each time that it has ever failed.
+ */
+export function defaultTopics (group: string, topics: readonly string[], { kind }: Target): string[] {
+  const retries = new Set(topics.map(topic => derivedName({ topic, group }, retrySuffix)))
+  return topics.filter(topic => kind === 'latest' || kind === 'current' || !retries.has(topic))
 }
 
 /**

@@ -5,10 +5,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import { shown } from '../../client/errors/error.ts'
 import { conflict, invalid, type Refusal } from './problem.ts'
+import { shortFact } from './schemas/endpoint.ts'
 
 type Facts = Readonly<Record<string, unknown>>
-
-const quotedLengthMax = 200
 
 /** Refuses a request before it has changed anything. On this code, a dialog loads its data anew and asks again. */
 export const changedMeanwhile = (detail: string): Refusal => conflict('CHANGED', detail)
@@ -26,13 +25,12 @@ export async function requireSeen (seen: Facts | undefined, current: () => Facts
       throw invalid(`query.seen: there is no field ${shown(name)}; the fields are ${Object.keys(facts).join(', ')}`)
     }
     // The caller has seen the fact as JSON, which has no undefined.
-    const now: unknown = JSON.parse(JSON.stringify(facts[name] ?? null))
-    return isDeepStrictEqual(now, old) ? [] : [`${name} has changed from ${quoted(old)} to ${quoted(now)}`]
+    const now: unknown = JSON.parse(JSON.stringify(facts[name] ?? null, (_name, value: unknown) => value ?? null))
+    if (isDeepStrictEqual(now, old) || shortFact(now) === old) return []
+    const isShort = shortFact(now) === now && shortFact(old) === old && !/^#\w+$/.test(String(old))
+    return [`${name} has changed${isShort ? ` from ${quoted(old)} to ${quoted(now)}` : ''}`]
   })
   if (differences.length > 0) throw changedMeanwhile(differences.join('; '))
 }
 
-function quoted (value: unknown): string {
-  const text = value === null ? 'none' : JSON.stringify(value)
-  return text.length > quotedLengthMax ? `${text.slice(0, quotedLengthMax).toWellFormed()}…` : text
-}
+const quoted = (value: unknown): string => value === null ? 'none' : JSON.stringify(value)

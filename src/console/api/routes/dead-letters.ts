@@ -19,6 +19,7 @@ import { route } from '../route.ts'
 import type { Gap } from '../schemas/common.ts'
 import * as schemas from '../schemas/dead-letters.ts'
 import { misfitGaps, undecoded, Unjudged } from '../search/unjudged.ts'
+import { requireSeen } from '../seen.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { largest, Survey } from '../survey/survey.ts'
 
@@ -63,7 +64,7 @@ export const deadLetterRoutes = [
     for await (
       const letter of new DeadLetterBox(context.dependencies, await find(context, params)).letters(context.signal)
     ) {
-      const key = letter.id.split('-').map(part => padded(Number(part))).reverse().join()
+      const key = placeOf(letter).map(part => padded(part)).reverse().join()
       if (key <= after || key >= beyond || !await isChosen(letter)) continue
       await contents.maybeYield()
       const item = await show(letter, contents)
@@ -84,22 +85,37 @@ export const deadLetterRoutes = [
     return { items: page.map(({ letter }) => letter), cursor, incomplete: gaps() }
   }),
 
-  route(schemas.settleLetters, async (context, { params, body: { all = false, dryRun, ...filter } }) => {
+  route(schemas.settleLetters, async (context, { params, query, body: { all = false, below, dryRun, ...filter } }) => {
     if (all === Object.values(filter).some(value => value !== undefined)) {
       throw invalid('choose the letters with either {"all": true} or a filter: ids, key, error or pattern')
     }
-    const { isChosen, gaps } = choice(filter, new Contents(context, params.topic, {}))
-    const box = new DeadLetterBox(context.dependencies, await find(context, params))
-    if (!dryRun) {
-      await settlementMemory.reserve(context, unpackedBytesMax, { waitMs: settlementWaitMs })
-      return { executed: true, count: await box.settle(params.action, isChosen, context.signal), incomplete: gaps() }
+    const { isChosen: passes, gaps } = choice(filter, new Contents(context, params.topic, {}))
+    const limits = below && new Map(below.map(({ partition, offset }) => [partition, offset]))
+    const isChosen: AsyncChoice = async letter => {
+      const [partition, offset] = placeOf(letter)
+      return (limits === undefined || offset < (limits.get(partition) ?? 0)) && await passes(letter)
     }
-    await messageMemory.reserve(context, unpackedBytesMax)
-    let count = 0
-    for await (const letter of box.letters(context.signal)) if (await isChosen(letter)) count++
-    return { executed: false, count, incomplete: gaps() }
+    const box = new DeadLetterBox(context.dependencies, await find(context, params))
+    const preview = async () => {
+      const ends = new Map<number, number>()
+      let count = 0
+      for await (const letter of box.letters(context.signal)) {
+        if (!await isChosen(letter)) continue
+        count++
+        ends.set(...placeOf(letter))
+      }
+      return { count, below: Array.from(ends, ([partition, last]) => ({ partition, offset: last + 1 })) }
+    }
+    if (dryRun) await messageMemory.reserve(context, unpackedBytesMax)
+    else await settlementMemory.reserve(context, unpackedBytesMax, { waitMs: settlementWaitMs })
+    await requireSeen(query.seen, preview)
+    const result = dryRun ? await preview() : { count: await box.settle(params.action, isChosen, context.signal) }
+    return { executed: !dryRun, ...result, incomplete: gaps() }
   })
 ]
+
+/** Returns the partition and offset of a letter in the dead-letter topic. */
+const placeOf = ({ id }: DeadLetter) => id.split('-').map(Number) as [number, number]
 
 async function find (
   context: RouteContext,

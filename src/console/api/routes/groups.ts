@@ -2,7 +2,7 @@
 import { systemClock } from '../../../base/clock.ts'
 import { byPartition, GroupAdmin, type GroupOffset, memberErrors } from '../../../client/admin/group-admin.ts'
 import { positionsOf } from '../../../client/admin/group-lag.ts'
-import { planReset, resetPartitionsOf, type Target } from '../../../client/admin/offset-reset.ts'
+import { defaultTopics, planReset, resetPartitionsOf, type Target } from '../../../client/admin/offset-reset.ts'
 import { retryNow } from '../../../client/admin/retry-now.ts'
 import { deadLetterTopicOf } from '../../../client/admin/skip-message.ts'
 import { openStates } from '../../../client/admin/transaction-admin.ts'
@@ -19,6 +19,7 @@ import { route } from '../route.ts'
 import type { InputOf } from '../schemas/endpoint.ts'
 import * as schemas from '../schemas/groups.ts'
 import { searchOrWait } from '../search/search.ts'
+import { requireSeen } from '../seen.ts'
 import { holdupsOf } from '../survey/blocked-keys.ts'
 import { countMessages } from '../survey/counts.ts'
 import { GroupFailures, topicsAround } from '../survey/failures.ts'
@@ -28,7 +29,7 @@ import { ageLimits, countUnread, type Lag, lagsOf, lagTotals, type Logs, logsOf 
 import { logEnd, offsetsAt } from '../survey/partitions.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { currentSamples, type Samples } from '../survey/samples.ts'
-import { asTexts, settingsOfGroup } from '../survey/settings.ts'
+import { asTexts, settingsOfGroup, valuesOf } from '../survey/settings.ts'
 import { requirePartitions, Survey, topicOf, total } from '../survey/survey.ts'
 import { transactionsIn } from '../survey/transactions.ts'
 
@@ -59,9 +60,10 @@ export const groupRoutes = [
 
   route(schemas.getGroup, async (context, { params, query }) => await describe(context, params.group, query.count)),
 
-  route(schemas.deleteGroup, async (context, { params: { group } }) => {
+  route(schemas.deleteGroup, async (context, { params: { group }, query }) => {
     await explainDenial(context, 'Delete', 'group', group)
     await findGroup(new Survey(context), group)
+    await requireSeen(query.seen, async () => await offsetsToDelete(context, group))
     await withoutMembers(group, new GroupAdmin(context.cluster).delete(group))
   }),
 
@@ -69,7 +71,8 @@ export const groupRoutes = [
     return { settings: await settingsOfGroup(cluster, params.group) }
   }),
 
-  route(schemas.alterGroup, async ({ client }, { params, body }) => {
+  route(schemas.alterGroup, async ({ client, cluster }, { params, query, body }) => {
+    await requireSeen(query.seen, async () => valuesOf(await settingsOfGroup(cluster, params.group)))
     await client.admin().alterGroup(params.group, asTexts(body))
   }),
 
@@ -99,8 +102,9 @@ export const groupRoutes = [
     })
   }),
 
-  route(schemas.deleteOffsets, async ({ cluster }, { params: { group, topic } }) => {
-    const admin = new GroupAdmin(cluster)
+  route(schemas.deleteOffsets, async (context, { params: { group, topic }, query }) => {
+    await requireSeen(query.seen, async () => await offsetsToDelete(context, group, topic))
+    const admin = new GroupAdmin(context.cluster)
     const offsets = (await admin.offsets(group)).filter(offset => offset.topic === topic)
     if (offsets.length === 0) throw notFound(`group ${shown(group)} has no committed offsets of topic ${topic}`)
     await withoutMembers(group, admin.deleteOffsets(group, offsets, (await admin.find(group))?.type))
@@ -123,33 +127,30 @@ export const groupRoutes = [
     return await context.client.admin().skipMessage(group, message, { deadLetter })
   }),
 
-  route(schemas.resetOffsets, async (context, { params: { group }, body }) => {
+  route(schemas.resetOffsets, async (context, { params: { group }, query, body }) => {
     const { cluster } = context
     const admin = new GroupAdmin(cluster)
     const [found, committed] = await Promise.all([admin.find(group), admin.offsets(group)])
     const type = found?.type ?? (body.share ? 'share' : 'classic')
     if (body.share && type !== 'share') throw wrongType(group, 'consumer')
     if (body.topic === undefined && body.partitions !== undefined) throw invalid('body.partitions needs body.topic')
-    const topics = body.topic === undefined
-      ? await cluster.existingTopics(topicsOf(committed))
-      : [await topicOf(context, body.topic)]
-    if (topics.length === 0) throw notFound(`group ${shown(group)} has no committed offsets; name a topic`)
-    const target = targetOf(body.to)
-    const partitions = await Promise.all(
-      topics.map(async topic => {
-        const plan = async (info: TopicInfo) =>
-          await resetPartitionsOf(cluster, info, requirePartitions(info, body.partitions), committed, target)
-        // A broker asks for a retry while it downloads the archived messages of that time.
-        return await (target.kind === 'time' ? cluster.askLeaders(topic.name, plan) : plan(topic))
-      })
-    )
-    const plans = partitions.flat().map(one => ({ change: planReset(target, one), range: one.range }))
+    const resets = await resetsOf(context, group, body, committed)
+    const planned = await Promise.all(resets.map(async ({ topic, targets }) => {
+      const [target] = targets.values()
+      const plan = async (info: TopicInfo) =>
+        await resetPartitionsOf(cluster, info, [...targets.keys()], committed, target!)
+      // A broker asks for a retry while it downloads the archived messages of that time.
+      const partitions = await (target!.kind === 'time' ? cluster.askLeaders(topic.name, plan) : plan(topic))
+      return partitions.map(one => ({ change: planReset(targets.get(one.partition)!, one), range: one.range }))
+    }))
+    const [topics, plans] = [resets.map(({ topic }) => topic), planned.flat()]
     const counts = body.count ? await countResets(new Survey(context), topics, plans) : []
     const changes = plans.map(({ change, range }, index) => ({ ...change, end: range.end, ...counts[index] }))
       .sort(byPartition)
     const offsets = changes.flatMap(({ topic, partition, after }) =>
       after === null ? [] : [{ topic, partition, offset: after }]
     )
+    await requireSeen(query.seen, () => ({ committed: changes.map(({ before }) => before) }))
     if (!body.dryRun) await commit(context, group, offsets, type)
     return { executed: !body.dryRun, members: found?.members?.length ?? 0, changes }
   })
@@ -267,7 +268,40 @@ async function describe (context: RouteContext, name: string, isCounting: boolea
   return { ...group, findings: lagFindings(group, open, systemClock.wallMs()), incomplete: survey.gaps }
 }
 
-function targetOf (to: InputOf<typeof schemas.resetOffsets>['body']['to']): Target {
+type Reset = InputOf<typeof schemas.resetOffsets>['body']
+
+/** Returns the topics that a reset covers, each with the target of each partition. */
+async function resetsOf (
+  context: RouteContext,
+  group: string,
+  { to, topic: name, partitions }: Reset,
+  committed: readonly GroupOffset[]
+): Promise<Array<{ topic: TopicInfo, targets: Map<number, Target> }>> {
+  if (typeof to === 'object' && 'offsets' in to) {
+    if (name !== undefined) throw invalid('body.to.offsets names the topics already; remove body.topic')
+    return await Array.fromAsync(Map.groupBy(to.offsets, ({ topic }) => topic), async ([name, own]) => {
+      const topic = await topicOf(context, name)
+      requirePartitions(topic, own.map(({ partition }) => partition))
+      return { topic, targets: new Map(own.map(({ partition, offset }) => [partition, targetOf({ offset })])) }
+    })
+  }
+  const target = targetOf(to)
+  const topics = name === undefined
+    ? await context.cluster.existingTopics(defaultTopics(group, topicsOf(committed), target))
+    : [await topicOf(context, name)]
+  if (topics.length === 0) throw notFound(`group ${shown(group)} has no committed offsets; name a topic`)
+  return topics.map(topic => ({
+    topic,
+    targets: new Map(requirePartitions(topic, partitions).map(partition => [partition, target]))
+  })).filter(({ targets }) => targets.size > 0)
+}
+
+async function offsetsToDelete (context: RouteContext, group: string, only?: string) {
+  const rows = (await describe(context, group, false)).partitions.filter(({ topic }) => topic === (only ?? topic))
+  return { offsets: rows.map(({ topic, partition, committed }) => [topic, partition, committed]) }
+}
+
+function targetOf (to: Exclude<Reset['to'], { offsets: unknown }>): Target {
   if (typeof to === 'string') return { kind: to }
   if ('offset' in to) return { kind: 'offset', offset: to.offset }
   if ('shift' in to) return { kind: 'shift', by: to.shift }

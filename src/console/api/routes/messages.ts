@@ -26,7 +26,8 @@ export const messageRoutes = [
     return await prepare(context, { topic, key, value: body, headers: headersFrom(headers), idempotencyKey }, sending)()
   }),
 
-  route(schemas.produceBatch, async (context, { params: { topic }, body }) => {
+  route(schemas.produceBatch, async (context, { params: { topic }, query, body }) => {
+    if (!query.create) await context.cluster.topics([topic])
     const encode = payloadsFor(context, topic)
     let tombstone: NewKey | undefined
     const sends = await Array.fromAsync(body.messages, async (message, index) => {

@@ -5,6 +5,8 @@ import { addPartitions, deleteBelow, previewDeletion } from '../../../client/adm
 import type { PartitionStorage } from '../../../client/admin/topic-storage.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { orderedTopic, placedGroups } from '../../../client/ordered/slot-list.ts'
+import { readTopicSetting, withoutUnit } from '../../../config/topic-config.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { invalid } from '../problem.ts'
 import { pageOf } from '../paging.ts'
 import { withoutOffline } from '../../../client/admin/topic-health.ts'
@@ -14,6 +16,7 @@ import { requireSeen } from '../seen.ts'
 import { countMessages, sumOfCounts } from '../survey/counts.ts'
 import { allGroups, groupPositions } from '../survey/groups.ts'
 import { ageLimits, countUnread, lagsOf, lagTotals, type Logs, logsOf } from '../survey/lags.ts'
+import { contentsOf, retentionLosses } from '../survey/losses.ts'
 import { logEnd, offsetsAt, sizesOf } from '../survey/partitions.ts'
 import { currentSamples } from '../survey/samples.ts'
 import { asTexts, kindsOf, settingsOf, valuesOf } from '../survey/settings.ts'
@@ -66,11 +69,26 @@ export const topicRoutes = [
     return { ...summaries[0]!, partitions, skew, settings, incomplete: survey.gaps }
   }),
 
-  route(schemas.deleteTopic, async ({ client }, { params }) => await client.admin().deleteTopic(params.topic)),
+  route(schemas.getContents, async (context, { params }) => await contents(context, params.topic)),
+
+  route(schemas.deleteTopic, async (context, { params, query }) => {
+    await requireSeen(query.seen, async () => await contents(context, params.topic))
+    await context.client.admin().deleteTopic(params.topic)
+  }),
 
   route(schemas.alterTopic, async (context, { params, query, body }) => {
-    await requireSeen(query.seen, async () => valuesOf(await settingsOf(context, params.topic)))
+    await requireSeen(query.seen, async () => ({
+      id: (await topicOf(context, params.topic)).id,
+      ...valuesOf(await settingsOf(context, params.topic))
+    }))
     await context.client.admin().alterTopic(params.topic, asTexts(body))
+  }),
+
+  route(schemas.listRetentionLosses, async (context, { query: { topic, ...given } }) => {
+    const survey = new Survey(context)
+    const changes = Object.fromEntries(Object.entries(given).map(([name, text]) => [name, storedValue(name, text!)]))
+    const topics = topic === undefined ? await context.cluster.userTopics() : [await topicOf(context, topic)]
+    return { items: await retentionLosses(survey, topics, changes, topic === undefined), incomplete: survey.gaps }
   }),
 
   route(schemas.getTopicDefaults, async ({ client }) => ({
@@ -78,12 +96,17 @@ export const topicRoutes = [
       .map(({ fallback, ...one }) => ({ ...one, default: fallback }))
   })),
 
-  route(schemas.alterTopicDefaults, async ({ client }, { body }) => {
+  route(schemas.alterTopicDefaults, async ({ client }, { query, body }) => {
+    await requireSeen(query.seen, async () => valuesOf(await client.admin().getTopicDefaults()))
     await client.admin().alterTopicDefaults(asTexts(body))
   }),
 
-  route(schemas.addPartitions, async ({ cluster }, { params, body }) => {
-    await addPartitions(cluster, params.topic, body.total, body.force)
+  route(schemas.addPartitions, async (context, { params, query, body }) => {
+    await requireSeen(query.seen, async () => {
+      const { id, partitions } = await topicOf(context, params.topic)
+      return { id, partitions: partitions.length }
+    })
+    await addPartitions(context.cluster, params.topic, body.total, body.force)
   }),
 
   route(schemas.truncateTopic, async (context, { params, query, body: { below, partitions, count, dryRun } }) => {
@@ -104,7 +127,7 @@ export const topicRoutes = [
     })
     if (count) {
       const ranges = changes.map(({ partition, before, after }) => (
-        { topic, partition, start: before, end: after, owner: `below ${typeof below === 'number' ? below : 'end'}` }
+        { topic, partition, start: before, end: after, owner: `below ${after}` }
       ))
       const counts = await countMessages(new Survey(context), ranges)
       for (const [index, deleted] of counts.entries()) Object.assign(changes[index]!, { deleted })
@@ -114,8 +137,9 @@ export const topicRoutes = [
     return { executed: true, id: topic.id, changes }
   }),
 
-  route(schemas.releaseSlots, async ({ client }, { params, body }) => {
-    return await client.admin().releaseSlots(params.topic, body)
+  route(schemas.releaseSlots, async (context, { params, query, body }) => {
+    await requireSeen(query.seen, async () => await contents(context, params.topic))
+    return await context.client.admin().releaseSlots(params.topic, body)
   }),
 
   route(schemas.placeMessageGroup, async (context, { params: { topic, messageGroup } }) => {
@@ -123,6 +147,17 @@ export const topicRoutes = [
     return (await placedGroups(context.cluster, topic, [messageGroup]))[0]!
   })
 ]
+
+const contents = async (context: RouteContext, name: string): Promise<schemas.TopicContents> =>
+  await contentsOf(new Survey(context), await topicOf(context, name))
+
+function storedValue (name: string, text: string): string {
+  const refuse = (problem: string): never => {
+    throw invalid(problem)
+  }
+  const { value, problem } = readTopicSetting(name, withoutUnit(name, text, refuse))
+  return value ?? refuse(problem)
+}
 
 async function describe (
   survey: Survey,

@@ -13,6 +13,7 @@ import { pageOf } from '../paging.ts'
 import { conflict, notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/pending.ts'
+import { requireSeen } from '../seen.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { Survey } from '../survey/survey.ts'
 import { transactionsIn } from '../survey/transactions.ts'
@@ -37,9 +38,10 @@ export const transactionRoutes = [
     return { ...show(transaction), held: held ?? [], incomplete: survey.gaps }
   }),
 
-  route(schemas.abortTransaction, async (context, { params: { id } }) => {
+  route(schemas.abortTransaction, async (context, { params: { id }, query }) => {
     await explainDenial(context, 'Write', 'transactionalId', id)
     const before = await find(context, id)
+    await requireSeen(query.seen, () => show(before))
     if (before.state !== 'Ongoing') {
       throw conflict('INVALID_TXN_STATE', `${shown(id)} has no transaction to abort: its state is ${before.state}`)
     }

@@ -1,6 +1,6 @@
 /** The endpoints for the cluster, its brokers, and the placement of replicas. */
 import * as v from 'valibot'
-import { byteRate, doc, dryRun, incomplete, int32, known, page, paging, search, setting, whole } from './common.ts'
+import { byteRate, doc, dryRun, incomplete, int32, known, page, paging, search, seen, setting, whole } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 import { ofPartition } from './topics.ts'
 
@@ -12,7 +12,10 @@ const brokerFields = {
   host: v.string(),
   port: v.number(),
   rack: v.nullable(v.string()),
-  state: v.picklist(['up', 'down', 'draining', 'stopping', 'unknown']),
+  state: doc(
+    v.picklist(['up', 'down', 'draining', 'drained', 'stopping', 'unknown']),
+    'A `drained` broker may be stopped.'
+  ),
   unfit: doc(
     v.nullable(v.string()),
     'Why it is unfit to lead: `disk`, `space`, `clock`, `archive`, `cut` or `flapping`.'
@@ -46,6 +49,10 @@ export const move = v.object({
 export type Move = Shape<typeof move>
 
 const plan = v.object({ executed: v.boolean(), moves: v.array(move) })
+
+const previewed = v.optional(
+  doc(v.array(move), 'The `moves` of a preview. Exactly these start, or the code is CHANGED.')
+)
 
 const hiddenPartitions = v.optional(
   doc(v.number(), 'Present if that many partitions are left out, because the caller may not describe their topics.')
@@ -119,6 +126,7 @@ export const drainBroker = endpoint({
     'That shows the topics that the caller may describe, and `hiddenPartitions` counts the other partitions.',
   right: 'Alter on the cluster',
   params: ofBroker,
+  query: { seen: seen("the `topics` in the preview's moves, as a sorted list") },
   body: v.strictObject({ dryRun }),
   response: clusterPlan
 })
@@ -138,7 +146,7 @@ export const fillBroker = endpoint({
   description: coverage,
   right: 'Alter on the cluster',
   params: ofBroker,
-  body: v.strictObject({ dryRun }),
+  body: v.strictObject({ moves: previewed, dryRun }),
   response: clusterPlan
 })
 
@@ -190,6 +198,7 @@ export const rebalance = endpoint({
       v.optional(byteRate),
       'The bytes per second that a broker may send or receive for moves, such as 50MB. 0 removes the limit.'
     ),
+    moves: previewed,
     dryRun
   }),
   response: v.object({
@@ -205,11 +214,13 @@ export const cancelRebalance = endpoint({
   method: 'DELETE',
   path: '/cluster/rebalance',
   summary: 'End a rebalance, and take back its unfinished moves',
-  right: 'Alter on the cluster'
+  right: 'Alter on the cluster',
+  query: { seen: seen("the rebalance's `total`") }
 })
 
 const listedMove = v.object({
   ...move.entries,
+  progress: doc(known, 'The share of the bytes that the new replicas have, from 0 to 1.'),
   waitsFor: doc(v.optional(moveWait), 'Why the move does not advance, if it does not.')
 })
 export type ListedMove = Shape<typeof listedMove>
@@ -229,6 +240,7 @@ export const movePartition = endpoint({
   summary: 'Move a partition to other brokers, or preview that',
   right: 'Alter on the cluster, and Describe on the topic',
   params: ofPartition,
+  query: { seen: seen("the preview's `from`") },
   body: v.strictObject({
     to: v.pipe(v.array(int32()), v.minLength(1), v.maxLength(100)),
     replicas: v.optional(doc(int32(), 'The number of brokers in `to`. Required if the partition has more replicas.')),
@@ -241,8 +253,10 @@ export const cancelMove = endpoint({
   method: 'DELETE',
   path: '/moves/:topic/:partition',
   summary: 'Cancel the move of a partition',
+  description: 'It is refused for a move off a broker that is draining.',
   right: 'Alter on the cluster',
-  params: ofPartition
+  params: ofPartition,
+  query: { seen: seen("the move's `to`") }
 })
 
 export const transferLeader = endpoint({
@@ -251,5 +265,6 @@ export const transferLeader = endpoint({
   summary: 'Make a replica the preferred leader, and elect it',
   right: 'Alter on the cluster, and Describe on the topic',
   params: ofPartition,
+  query: { seen: seen("the partition's `leader`") },
   body: v.strictObject({ broker: int32() })
 })

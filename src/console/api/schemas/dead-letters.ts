@@ -1,6 +1,20 @@
 /** The endpoints for dead letters, which are the messages that a consumer group has given up on. */
 import * as v from 'valibot'
-import { doc, dryRun, incomplete, known, page, paging, search, showing, text, topicName } from './common.ts'
+import {
+  doc,
+  dryRun,
+  incomplete,
+  int32,
+  known,
+  page,
+  paging,
+  search,
+  seen,
+  showing,
+  text,
+  topicName,
+  whole
+} from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 import { content } from './messages.ts'
 
@@ -74,6 +88,8 @@ export const listLetters = endpoint({
   response: page(deadLetter, {})
 })
 
+const ends = v.array(v.strictObject({ partition: int32(), offset: whole() }))
+
 export const settleLetters = endpoint({
   method: 'POST',
   path: '/dead-letters/:topic/:group/:action',
@@ -81,6 +97,12 @@ export const settleLetters = endpoint({
   description: 'Choose the letters with filters, or with `all`. Each letter is redriven once, and only to its group.',
   right: 'those of the role `redrive`',
   params: { ...ofBox, action: v.picklist(['redrive', 'drop']) },
-  body: v.strictObject({ ...choosing, all: v.optional(v.literal(true)), dryRun }),
-  response: v.object({ executed: v.boolean(), count: v.number(), incomplete })
+  query: { seen: seen("the preview's `count`") },
+  body: v.strictObject({
+    ...choosing,
+    all: v.optional(v.literal(true)),
+    below: v.optional(doc(ends, 'The `below` of a preview. It leaves out the letters that have arrived since.')),
+    dryRun
+  }),
+  response: v.object({ executed: v.boolean(), count: v.number(), below: v.optional(ends), incomplete })
 })

@@ -17,6 +17,7 @@ import {
   paging,
   payload,
   search,
+  seen,
   setting,
   showing,
   text,
@@ -116,6 +117,8 @@ export type GroupDetails = Shape<typeof groupDetails>
 
 const offsets = v.array(v.strictObject({ topic: topicName, partition: int32(), offset: whole() }))
 
+const seenOffsets = seen('the `offsets` to delete, as a list of `[topic, partition, committed]`')
+
 export const listGroups = endpoint({
   method: 'GET',
   path: '/groups',
@@ -140,7 +143,8 @@ export const deleteGroup = endpoint({
   path: '/groups/:group',
   summary: 'Delete a group that has no members',
   right: 'Delete on the group',
-  params: ofGroup
+  params: ofGroup,
+  query: { seen: seenOffsets }
 })
 
 export const getGroupSettings = endpoint({
@@ -159,6 +163,7 @@ export const alterGroup = endpoint({
   description: 'The group need not exist yet, and its settings outlive it.',
   right: 'AlterConfigs on the group',
   params: ofGroup,
+  query: { seen: seen('the settings, by their names') },
   body: v.record(text(), v.nullable(settingValue))
 })
 
@@ -199,7 +204,8 @@ export const deleteOffsets = endpoint({
   path: '/groups/:group/offsets/:topic',
   summary: "Delete a group's offsets of one topic",
   right: 'Delete on the group, and Read on the topic',
-  params: { ...ofGroup, topic: topicName }
+  params: { ...ofGroup, topic: topicName },
+  query: { seen: seenOffsets }
 })
 
 export const retryNow = endpoint({
@@ -251,15 +257,19 @@ export const resetOffsets = endpoint({
     'offsets on, even those that it had finished.',
   right: 'Read on the group and the topics',
   params: ofGroup,
+  query: { seen: seen('the `committed` offsets, as a list of each `before` in `changes`') },
   body: v.strictObject({
     to: v.union([
       v.picklist(['earliest', 'latest']),
       v.strictObject({ offset: whole() }),
       v.strictObject({ time: moment }),
       v.strictObject({ ago: duration() }),
-      v.strictObject({ shift: whole(-1e15, 1e15) })
+      v.strictObject({ shift: whole(-1e15, 1e15) }),
+      v.strictObject({ offsets })
     ], 'expected "earliest", "latest", {"offset": 17}, {"time": "2026-12-31T18:00Z"}, {"ago": "1h"} or {"shift": -10}'),
-    topic: v.optional(doc(topicName, 'By default, all topics in which the group has offsets.')),
+    topic: v.optional(
+      doc(topicName, 'By default, all topics in which the group has offsets; its retry topics only with `latest`.')
+    ),
     partitions: v.optional(v.array(int32())),
     share: flag('Creates a share group, if the group does not exist yet.'),
     count: counting,

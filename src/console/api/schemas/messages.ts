@@ -113,6 +113,7 @@ export const produceBatch = endpoint({
     'If the first tombstone with such a key differs from the stored keys, `warning` says how.',
   right: 'Write on the topic',
   params: ofTopic,
+  query: { create: v.optional(doc(v.boolean(), 'If false, a topic that does not exist is refused.'), true) },
   body: v.strictObject({ messages: v.pipe(v.array(newMessage), v.minLength(1), v.maxLength(10_000)) }),
   response: v.object({ results: v.array(sent), warning: v.optional(v.string()) })
 })

@@ -10,6 +10,7 @@ import {
   page,
   paging,
   search,
+  seen,
   showing,
   text,
   topicName
@@ -231,5 +232,6 @@ export const abortTransaction = endpoint({
   summary: 'Abort an open transaction',
   right: 'Write on the transactional id',
   params: ofTransaction,
+  query: { seen: seen('the transaction, such as `startedMs` and `producerEpoch`') },
   response: transaction
 })

@@ -140,12 +140,35 @@ export const getTopic = endpoint({
   response: topicDetails
 })
 
+const topicContents = v.object({
+  id: v.string(),
+  messages: topic.stored,
+  written: doc(known, 'The sum of the end offsets, which grows with each message.'),
+  delayed: doc(known, 'Like `halves` and `schedules`, it is null without Read on the topic.'),
+  halves: known,
+  schedules: v.nullable(v.array(v.string())),
+  groups: doc(v.array(v.string()), 'The groups that have offsets in the topic.'),
+  incomplete
+})
+export type TopicContents = Shape<typeof topicContents>
+const seenContents = seen('`GET /topics/{topic}/contents`')
+
+export const getContents = endpoint({
+  method: 'GET',
+  path: '/topics/:topic/contents',
+  summary: 'List what the deletion of a topic would delete',
+  right: 'Describe on the topic',
+  params: ofTopic,
+  response: topicContents
+})
+
 export const deleteTopic = endpoint({
   method: 'DELETE',
   path: '/topics/:topic',
-  summary: 'Delete a topic with all its messages',
+  summary: 'Delete a topic with all its messages, schedules and committed offsets',
   right: 'Delete on the topic',
-  params: ofTopic
+  params: ofTopic,
+  query: { seen: seenContents }
 })
 
 export const alterTopic = endpoint({
@@ -154,8 +177,30 @@ export const alterTopic = endpoint({
   summary: 'Change settings of a topic; null restores a default',
   right: 'AlterConfigs on the topic',
   params: ofTopic,
-  query: { seen: seen('the settings, by their names') },
+  query: { seen: seen("the topic's `id` and its settings, by their names") },
   body: v.record(text(), v.nullable(settingValue))
+})
+
+const retentionLoss = v.object({
+  topic: v.string(),
+  offsets: doc(v.number(), 'The most offsets that retention would delete now. For a size, it is an estimate.'),
+  stored: doc(v.number(), 'All offsets of the topic.'),
+  compacts: doc(v.boolean(), 'Whether compaction would begin.')
+})
+export type RetentionLoss = Shape<typeof retentionLoss>
+
+export const listRetentionLosses = endpoint({
+  method: 'GET',
+  path: '/retention-losses',
+  summary: 'Preview what another retention would delete',
+  right: 'DescribeConfigs on the topic',
+  query: {
+    topic: v.optional(doc(topicName, 'Without it, the settings are taken as defaults of the cluster.')),
+    'retention.ms': v.optional(text()),
+    'retention.bytes': v.optional(text()),
+    'cleanup.policy': v.optional(text())
+  },
+  response: v.object({ items: v.array(retentionLoss), incomplete })
 })
 
 export const getTopicDefaults = endpoint({
@@ -172,6 +217,7 @@ export const alterTopicDefaults = endpoint({
   summary: 'Change cluster-wide defaults of topics; null removes one',
   description: "They apply at once to all topics without a value of their own, and outrank the brokers' configuration.",
   right: 'AlterConfigs on the cluster',
+  query: { seen: seen('the defaults, by their names') },
   body: v.record(text(), v.nullable(settingValue))
 })
 
@@ -185,6 +231,7 @@ export const addPartitions = endpoint({
     'the topic gets the setting `ringmq.delay.key.partitions`, which keeps those names in their partitions.',
   right: 'Alter on the topic',
   params: ofTopic,
+  query: { seen: seen("the topic's `id` and its number of `partitions`") },
   body: v.strictObject({
     total: doc(int32(1), 'The new number of partitions, including the existing ones.'),
     force: flag('Accepts that moved keys break their order, compaction or deduplication.')
@@ -230,6 +277,7 @@ export const releaseSlots = endpoint({
   right: 'Alter and Read on the topic, Delete and DescribeConfigs for its messages; ' +
     'Describe on the cluster and on all groups',
   params: ofTopic,
+  query: { seen: seenContents },
   body: v.strictObject({
     deleteMessages: doc(v.optional(v.boolean()), 'Delete the messages, which a later group would read out of order.'),
     oldProducersStopped: doc(

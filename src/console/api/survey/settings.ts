@@ -14,23 +14,32 @@ import { unlistedDefault } from '../../../client/admin/topic-defaults.ts'
 const topicResource = 2
 const sources: Readonly<Record<number, string>> = { 1: 'topic', 3: 'cluster', 5: 'default' }
 
+/** Returns some settings of each topic whose settings are readable, and the names of those that it sets itself. */
+export async function configsOf (survey: Survey, topics: readonly TopicInfo[], configurationKeys: string[]) {
+  const found = new Map<string, { values: Record<string, string>, own: string[] }>()
+  for (const chunk of chunksOf(topics.filter(({ internal }) => !internal), 1000)) {
+    const resources = chunk.map(({ name }) => ({ resourceType: topicResource, resourceName: name, configurationKeys }))
+    const ask = async () => await survey.context.request(describeConfigs, 4, { resources })
+    for (const { resourceName, configs } of (await survey.attempt('the settings', ask))?.results ?? []) {
+      found.set(resourceName, {
+        values: Object.fromEntries(configs.map(({ name, value }) => [name, value ?? ''])),
+        own: configs.filter(({ configSource }) => sources[configSource] === 'topic').map(({ name }) => name)
+      })
+    }
+  }
+  return found
+}
+
 /** Classifies topics by their settings, such as compacted. Those whose settings are unreadable count as `plain`. */
 export async function kindsOf (
   survey: Survey,
   topics: readonly TopicInfo[]
 ): Promise<Map<string, TopicSummary['kind']>> {
   const kinds = new Map<string, TopicSummary['kind']>(topics.map(t => [t.name, t.internal ? 'internal' : 'plain']))
-  const configurationKeys = ['ringmq.retry.of', 'ringmq.delay', 'cleanup.policy']
-  for (const chunk of chunksOf(topics.filter(({ internal }) => !internal), 1000)) {
-    const resources = chunk.map(({ name }) => ({ resourceType: topicResource, resourceName: name, configurationKeys }))
-    const ask = async () => await survey.context.request(describeConfigs, 4, { resources })
-    for (const { resourceName, configs } of (await survey.attempt('the settings', ask))?.results ?? []) {
-      const [retryOf, delay, policy] = configurationKeys.map(key =>
-        configs.find(({ name }) => name === key)?.value ?? ''
-      )
-      if (retryOf !== '') kinds.set(resourceName, delay === 'true' ? 'retries' : 'dead-letters')
-      else if (policy!.includes('compact')) kinds.set(resourceName, 'compacted')
-    }
+  const configs = await configsOf(survey, topics, ['ringmq.retry.of', 'ringmq.delay', 'cleanup.policy'])
+  for (const [name, { values }] of configs) {
+    if (values['ringmq.retry.of']) kinds.set(name, values['ringmq.delay'] === 'true' ? 'retries' : 'dead-letters')
+    else if (values['cleanup.policy']?.includes('compact')) kinds.set(name, 'compacted')
   }
   return kinds
 }

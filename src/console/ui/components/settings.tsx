@@ -1,6 +1,8 @@
 /** The table of the settings of a broker, topic or group, with the source of each value. */
 import type { VNode } from 'preact'
 import type { Setting } from '../../api/schemas/common.ts'
+import { useShown } from '../state/shown.ts'
+import type { Call } from '../text/command.ts'
 import { bytes, duration, unknown } from '../text/format.ts'
 import { Opener } from './action.tsx'
 import { Badge, Card, Empty } from './basics.tsx'
@@ -45,6 +47,9 @@ export function Settings (
       ]} />
   </Card>
 }
+
+export const useShownSetting = (opened: Setting, call: Call<{ readonly settings: readonly Setting[] }>) =>
+  useShown(opened, call, ({ settings }) => settings.find(({ name }) => name === opened.name))
 
 /** The form of a dialog that changes a setting. */
 export function SettingField ({ setting }: { setting: Setting }): VNode {

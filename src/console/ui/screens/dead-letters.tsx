@@ -10,7 +10,7 @@ import { Loaded, Page } from '../components/page.tsx'
 import { Pager } from '../components/pager.tsx'
 import { Filter, noMatch, numberColumn, Table, timeColumn } from '../components/table.tsx'
 import { useAddress } from '../state/address.ts'
-import { api, type Body, link } from '../state/api.ts'
+import { api, type Body, link, seen } from '../state/api.ts'
 import { usePolled } from '../state/polling.ts'
 import { useSearch, useSearchedList } from '../state/search.ts'
 import { queryString } from '../text/command.ts'
@@ -175,15 +175,19 @@ function Settle (
 ): VNode {
   const { topic, group } = box
   const dialog = (action: 'redrive' | 'drop', verb: string, past: string, effect: string): VNode => {
-    const call = (dryRun?: true) =>
-      api('POST /dead-letters/:topic/:group/:action', { topic, group, action, body: { ...choice, dryRun } })
+    const params = { topic, group, action }
     return <Action
       title={`${verb} dead letters`}
       submit={verb}
       isDestructive={action === 'drop'}
       needs={onTopic('Write', box.deadLetterTopic)}
-      call={() => call()}
-      preview={() => call(true)}
+      preview={() => api('POST /dead-letters/:topic/:group/:action', { ...params, body: { ...choice, dryRun: true } })}
+      call={(_values, { count, below }) =>
+        api('POST /dead-letters/:topic/:group/:action', {
+          ...params,
+          query: seen({ count }),
+          body: { ...choice, below: [...below!] }
+        })}
       showPreview={({ count }) =>
         <p>
           <strong>{plural(count, 'letter')}</strong> {effect}

@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import type { HalfMessage, Transaction } from '../../api/schemas/pending.ts'
 import { Action, onTopic, Opener } from '../components/action.tsx'
-import { Badge, Card, Empty, Facts, Segments } from '../components/basics.tsx'
+import { Badge, Card, Empty, Facts, Notice, Segments } from '../components/basics.tsx'
 import { Drawer } from '../components/dialog.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { Pager } from '../components/pager.tsx'
@@ -16,9 +16,10 @@ import {
   timeColumn
 } from '../components/table.tsx'
 import { useAddress } from '../state/address.ts'
-import { api, link, type Result } from '../state/api.ts'
+import { api, link, type Result, seen } from '../state/api.ts'
 import { usePolled } from '../state/polling.ts'
 import { useSearchedList } from '../state/search.ts'
+import { useShown } from '../state/shown.ts'
 import { bytes, dateTime, duration } from '../text/format.ts'
 import { PendingExcerpt } from './delayed.tsx'
 
@@ -47,7 +48,7 @@ export function Transactions (): VNode {
           { title: 'Topics', isMinor: true, value: row => row.topics.map(({ topic }) => topic).join(', ') },
           timeColumn('Started', row => row.startedMs, { width: 150, isMinor: true }),
           numberColumn('Timeout', row => row.timeoutMs, { format: duration, isMinor: true }),
-          actionsColumn(88, ({ id }) => <Abort id={id} />)
+          actionsColumn(88, row => <Abort transaction={row} />)
         ]} />
     </Card>
     <Halves />
@@ -61,7 +62,7 @@ function State ({ transaction: { isHanging, state } }: { transaction: Transactio
 
 function TransactionDrawer ({ id }: { id: string }): VNode {
   const details = usePolled(api('GET /transactions/:id', { id }))
-  const footer = details.data?.state === 'Ongoing' && <Abort id={id} />
+  const footer = details.data?.state === 'Ongoing' && <Abort transaction={details.data} />
   return <Drawer title={`Transaction ${id}`} parameter='id' footer={footer}>
     <Loaded from={details}>{transaction => <Details transaction={transaction} />}</Loaded>
   </Drawer>
@@ -94,19 +95,39 @@ function Details ({ transaction }: { transaction: Result<'GET /transactions/:id'
   </>
 }
 
-function Abort ({ id }: { id: string }): VNode {
-  const dialog = <Action
+function Abort ({ transaction }: { transaction: Transaction }): VNode {
+  const dialog = <AbortTransaction opened={transaction} />
+  return <Opener kind='danger' label={`Abort ${transaction.id}`} dialog={dialog}>Abort</Opener>
+}
+
+/** It aborts the transaction that the user has clicked on, although the preview may show the next one already. */
+function AbortTransaction ({ opened }: { opened: Transaction }): VNode {
+  const { id } = opened
+  const details = api('GET /transactions/:id', { id })
+  const [{ producerId, producerEpoch, startedMs }, reload] = useShown(
+    opened,
+    details,
+    found => found.state === 'Ongoing' ? found : undefined
+  )
+  return <Action
     title={`Abort the transaction of ${id}`}
     submit='Abort'
     isDestructive
     needs={{ operation: 'Write', resourceType: 'TransactionalId', resourceName: id }}
-    call={() => api('POST /transactions/:id/abort', { id })}
-    preview={() => api('GET /transactions/:id', { id })}
-    showPreview={transaction => <Details transaction={transaction} />}
+    reload={reload}
+    preview={() => details}
+    call={() => api('POST /transactions/:id/abort', { id, query: seen({ producerId, producerEpoch, startedMs }) })}
+    showPreview={transaction =>
+      <>
+        {transaction.startedMs !== opened.startedMs &&
+          <Notice tone='warning' title='The transaction that you chose has ended.'>
+            {transaction.state === 'Ongoing' && 'This is a later one of the same producer.'}
+          </Notice>}
+        <Details transaction={transaction} />
+      </>}
     done={() => 'The transaction is aborted.'}>
     <p>Read-committed consumers will skip its messages and continue. Its producer gets an error.</p>
   </Action>
-  return <Opener kind='danger' label={`Abort ${id}`} dialog={dialog}>Abort</Opener>
 }
 
 function Halves (): VNode {

@@ -12,7 +12,8 @@ import {
   type ParamsOf,
   type QueryOf,
   type ResultOf,
-  segmentOf
+  segmentOf,
+  shortFact
 } from '../../api/schemas/endpoint.ts'
 import type * as groups from '../../api/schemas/groups.ts'
 import type * as jobs from '../../api/schemas/jobs.ts'
@@ -57,9 +58,10 @@ export function api<Route extends keyof Routes> (
 }
 
 /** The query of a request that must change nothing unless these facts, which a dialog shows, still hold. */
-export const seen = (facts: Readonly<Record<string, unknown>>): { seen: string } => ({
-  seen: JSON.stringify(facts, (_name, value: unknown) => value ?? null)
-})
+export function seen (facts: Readonly<Record<string, unknown>>): { seen: string } {
+  const short = Object.fromEntries(Object.entries(facts).map(([name, fact]) => [name, shortFact(fact)]))
+  return { seen: JSON.stringify(short, (_name, value: unknown) => value ?? null) }
+}
 
 /** Returns the address of a screen. @example link('topics', name, 'settings') */
 export function link (...segments: ReadonlyArray<string | number>): string {

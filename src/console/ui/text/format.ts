@@ -66,6 +66,11 @@ export const dateTime = orDash(timeMs => {
   return Number.isNaN(local.getTime()) ? String(timeMs) : local.toISOString().slice(0, -5).replace('T', ' ')
 })
 
+const namesMax = 10
+
+export const listed = (names: readonly string[]): string =>
+  names.slice(0, namesMax).join(', ') + (names.length > namesMax ? ` and ${count(names.length - namesMax)} more` : '')
+
 export function plural (amount: number, noun: string, nouns = `${noun}s`): string {
   return `${count(amount)} ${amount === 1 ? noun : nouns}`
 }

@@ -4,7 +4,7 @@ import type { Broker, Move } from '../../../api/schemas/cluster.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
 import { Notice } from '../../components/basics.tsx'
 import { type Column, Table } from '../../components/table.tsx'
-import { api, link } from '../../state/api.ts'
+import { api, link, seen } from '../../state/api.ts'
 import { bytes, count, plural, sum } from '../../text/format.ts'
 
 export const moveColumns: ReadonlyArray<Column<Move>> = [
@@ -29,6 +29,8 @@ export function HiddenPartitions ({ hiddenPartitions: hidden }: Omit<Plan, 'move
 export const movesText = ({ moves, hiddenPartitions }: Plan): string =>
   `${plural(moves.length, hiddenPartitions === undefined ? 'partition' : 'visible partition')} will move.`
 
+export const movesOf = ({ moves }: Plan) => moves.map(move => ({ ...move, from: [...move.from], to: [...move.to] }))
+
 export function PlannedMoves ({ moves, hiddenPartitions }: Plan): VNode {
   return <>
     <HiddenPartitions hiddenPartitions={hiddenPartitions} />
@@ -48,24 +50,41 @@ export function PlannedMoves ({ moves, hiddenPartitions }: Plan): VNode {
 }
 
 export function BrokerActions ({ broker: { id, state, replicas } }: { broker: Broker }): VNode {
-  const plan = (route: 'POST /brokers/:id/drain' | 'POST /brokers/:id/fill', verb: string, effect: string): VNode =>
-    <Action
-      title={`${verb} broker ${id}`}
-      submit={verb}
-      needs={onCluster('Alter')}
-      call={() => api(route, { id, body: {} })}
-      preview={() => api(route, { id, body: { dryRun: true } })}
-      showPreview={preview => <PlannedMoves {...preview} />}
-      done={movesText}>
-      <p>{effect} Clients keep working meanwhile.</p>
-    </Action>
+  const fill = <Action
+    title={`Fill broker ${id}`}
+    submit='Fill'
+    needs={onCluster('Alter')}
+    preview={() => api('POST /brokers/:id/fill', { id, body: { dryRun: true } })}
+    showPreview={plan => <PlannedMoves {...plan} />}
+    call={(_values, plan) => api('POST /brokers/:id/fill', { id, body: { moves: movesOf(plan) } })}
+    done={movesText}>
+    <p>A fair share of the replicas moves to this broker. Clients keep working meanwhile.</p>
+  </Action>
+  const drain = <Action
+    title={`Drain broker ${id}`}
+    submit='Drain'
+    needs={onCluster('Alter')}
+    preview={() => api('POST /brokers/:id/drain', { id, body: { dryRun: true } })}
+    showPreview={plan => <PlannedMoves {...plan} />}
+    call={(_values, { moves }) =>
+      api('POST /brokers/:id/drain', {
+        id,
+        query: seen({ topics: [...new Set(moves.map(({ topic }) => topic))].sort() }),
+        body: {}
+      })}
+    done={movesText}>
+    <p>All replicas move to other brokers, so that this one can be removed. Clients keep working meanwhile.</p>
+  </Action>
   const undrain = <Action
     title={`Stop draining broker ${id}`}
     submit='Stop draining'
     needs={onCluster('Alter')}
     call={() => api('DELETE /brokers/:id/drain', { id })}
     done={() => 'The broker takes replicas again.'}>
-    <p>The broker takes replicas again. Those that have moved stay where they are until you fill it.</p>
+    <p>
+      The broker takes replicas again. Moves that have begun go on unless you cancel them, and what has moved stays
+      where it is until you fill the broker.
+    </p>
   </Action>
   const remove = <Action
     title={`Remove broker ${id}`}
@@ -78,20 +97,10 @@ export function BrokerActions ({ broker: { id, state, replicas } }: { broker: Br
     <p>The cluster forgets the broker, which must be drained and stopped. It has {count(replicas)} replicas.</p>
   </Action>
   return <>
-    {state === 'up' &&
-      <Opener dialog={plan('POST /brokers/:id/fill', 'Fill', 'A fair share of the replicas moves to this broker.')}>
-        Fill
-      </Opener>}
-    {state === 'draining'
+    {state === 'up' && <Opener dialog={fill}>Fill</Opener>}
+    {state === 'draining' || state === 'drained'
       ? <Opener dialog={undrain}>Stop draining</Opener>
-      : <Opener
-        dialog={plan(
-          'POST /brokers/:id/drain',
-          'Drain',
-          'All replicas move to other brokers, so that this one can be removed.'
-        )}>
-        Drain
-      </Opener>}
+      : <Opener dialog={drain}>Drain</Opener>}
     {state !== 'up' && <Opener kind='danger' icon='trash' dialog={remove}>Remove</Opener>}
   </>
 }

@@ -2,12 +2,13 @@
 import type { VNode } from 'preact'
 import type { Broker, ListedMove } from '../../../api/schemas/cluster.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
-import { Badge, Card, Empty, Meter, Stat, Stats } from '../../components/basics.tsx'
+import { Badge, Card, Empty, Facts, Meter, Stat, Stats } from '../../components/basics.tsx'
 import { Page } from '../../components/page.tsx'
 import { actionsColumn, Filter, LoadedTable, numberColumn } from '../../components/table.tsx'
-import { api, link } from '../../state/api.ts'
+import { api, link, seen } from '../../state/api.ts'
 import { useList, usePolled } from '../../state/polling.ts'
 import { useSearchedList } from '../../state/search.ts'
+import { useShown } from '../../state/shown.ts'
 import { count, sum, unknown } from '../../text/format.ts'
 import { moveColumns } from './broker-actions.tsx'
 import { Placement, Rebalance } from './placement.tsx'
@@ -81,7 +82,9 @@ export function BrokerList (): VNode {
 
 export function BrokerBadges ({ broker: { state, unfit, isController } }: { broker: Broker }): VNode {
   return <>
-    <Badge tone={state === 'up' ? 'good' : state === 'down' ? 'bad' : 'warning'}>{state}</Badge>
+    <Badge tone={state === 'up' ? 'good' : state === 'down' ? 'bad' : state === 'drained' ? 'info' : 'warning'}>
+      {state}
+    </Badge>
     {unfit && <Badge tone='bad'>unfit: {unfit}</Badge>}
     {isController && <Badge tone='info'>controller</Badge>}
   </>
@@ -93,15 +96,6 @@ export function Usage ({ share }: { share: number }): VNode {
 
 function Moves (): VNode {
   const moves = useSearchedList(api('GET /moves'))
-  const cancel = (topic: string, partition: number): VNode =>
-    <Action
-      title={`Cancel the move of partition ${partition} of ${topic}`}
-      submit='Cancel move'
-      needs={onCluster('Alter')}
-      call={() => api('DELETE /moves/:topic/:partition', { topic, partition })}
-      done={() => 'The move is cancelled.'}>
-      <p>The partition stays on the brokers that had it before the move.</p>
-    </Action>
   return <Card title='Moving partitions' actions={<Filter label='Filter by topic' />}>
     <LoadedTable<ListedMove>
       label='Moving partitions'
@@ -115,14 +109,38 @@ function Moves (): VNode {
       }
       columns={[
         ...moveColumns,
+        {
+          title: 'Copied',
+          width: 150,
+          cell: ({ progress }) => progress === null ? unknown : <Meter share={progress} />
+        },
         { title: 'Waits for', value: move => move.waitsFor?.text ?? '' },
         actionsColumn(
           96,
-          ({ topic, partition }) =>
-            <Opener label={`Cancel the move of ${topic} ${partition}`} dialog={cancel(topic, partition)}>
+          move =>
+            <Opener label={`Cancel the move of ${move.topic} ${move.partition}`} dialog={<CancelMove opened={move} />}>
               Cancel
             </Opener>
         )
       ]} />
   </Card>
+}
+
+function CancelMove ({ opened }: { opened: ListedMove }): VNode {
+  const { topic, partition } = opened
+  const [{ from, to }, reload] = useShown(
+    opened,
+    api('GET /moves', { query: { search: topic, limit: 10_000 } }),
+    ({ items }) => items.find(move => move.topic === topic && move.partition === partition)
+  )
+  return <Action
+    title={`Cancel the move of partition ${partition} of ${topic}`}
+    submit='Cancel move'
+    needs={onCluster('Alter')}
+    reload={reload}
+    call={() => api('DELETE /moves/:topic/:partition', { topic, partition, query: seen({ to }) })}
+    done={() => 'The move is cancelled.'}>
+    <p>The partition stays on the brokers that had it before the move.</p>
+    <Facts facts={{ From: from.join(', '), To: to.join(', ') }} />
+  </Action>
 }

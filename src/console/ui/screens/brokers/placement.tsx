@@ -3,32 +3,24 @@ import type { VNode } from 'preact'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
 import { Notice } from '../../components/basics.tsx'
 import { Input, numberOf, Row, type Values } from '../../components/fields.tsx'
-import { api } from '../../state/api.ts'
+import { api, seen } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
-import { bytes, count, plural } from '../../text/format.ts'
-import { HiddenPartitions, movesText, PlannedMoves } from './broker-actions.tsx'
+import { useShown } from '../../state/shown.ts'
+import { bytes, count, listed, plural } from '../../text/format.ts'
+import { HiddenPartitions, movesOf, movesText, PlannedMoves } from './broker-actions.tsx'
 
-const namesMax = 10
 const mib = 2 ** 20
-
-const listed = (names: readonly string[]): string =>
-  names.slice(0, namesMax).join(', ') + (names.length > namesMax ? ` and ${count(names.length - namesMax)} more` : '')
 
 export function Placement (): VNode | null {
   const { data } = usePolled(api('GET /cluster/placement'))
   if (data === undefined) return null
   const { exposedPartitions: exposed, exposedVoters: voters, unreplicatedTopics: topics, rebalance } = data
-  const cancel = <Action
-    title='Cancel the rebalance'
-    submit='Cancel rebalance'
-    needs={onCluster('Alter')}
-    call={() => api('DELETE /cluster/rebalance')}
-    done={() => 'The rebalance is cancelled.'}>
-    <p>Partitions that have moved stay where they are. The others stay on the brokers that had them before.</p>
-  </Action>
   return <>
     {rebalance !== null && rebalance.left > 0 &&
-      <Notice tone='info' title='A rebalance is running.' action={<Opener dialog={cancel}>Cancel rebalance</Opener>}>
+      <Notice
+        tone='info'
+        title='A rebalance is running.'
+        action={<Opener dialog={<CancelRebalance opened={rebalance} />}>Cancel rebalance</Opener>}>
         It has {count(rebalance.left)} of {plural(rebalance.total, 'move')} left
         {rebalance.bytesPerSecond > 0 && `, at up to ${bytes(rebalance.bytesPerSecond)} per second`}.
       </Notice>}
@@ -59,6 +51,26 @@ export function Placement (): VNode | null {
   </>
 }
 
+function CancelRebalance ({ opened }: { opened: { total: number, left: number } }): VNode {
+  const [{ total, left }, reload] = useShown(
+    opened,
+    api('GET /cluster/placement'),
+    ({ rebalance }) => rebalance?.left ? rebalance : undefined
+  )
+  return <Action
+    title='Cancel the rebalance'
+    submit='Cancel rebalance'
+    needs={onCluster('Alter')}
+    reload={reload}
+    call={() => api('DELETE /cluster/rebalance', { query: seen({ total }) })}
+    done={() => 'The rebalance is cancelled.'}>
+    <p>
+      It has {count(left)} of {plural(total, 'move')}{' '}
+      left. Partitions that have moved stay where they are. The others stay on the brokers that had them before.
+    </p>
+  </Action>
+}
+
 export function Rebalance ({ replicas }: { replicas?: number }): VNode {
   const bodyOf = ({ replicas, throttle }: Values) => ({
     replicas: numberOf(replicas),
@@ -68,8 +80,8 @@ export function Rebalance ({ replicas }: { replicas?: number }): VNode {
     title='Rebalance the cluster'
     submit='Rebalance'
     needs={onCluster('Alter')}
-    call={values => api('POST /cluster/rebalance', { body: bodyOf(values) })}
     preview={values => api('POST /cluster/rebalance', { body: { replicas: numberOf(values.replicas), dryRun: true } })}
+    call={(values, plan) => api('POST /cluster/rebalance', { body: { ...bodyOf(values), moves: movesOf(plan) } })}
     showPreview={({ surplusVoters, absentBrokers, ...plan }) =>
       <>
         {surplusVoters > 0 && <p>The metadata gives up {plural(surplusVoters, 'surplus voter')}.</p>}

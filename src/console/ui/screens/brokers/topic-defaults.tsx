@@ -2,11 +2,11 @@
 import type { VNode } from 'preact'
 import type { Setting } from '../../../api/schemas/common.ts'
 import { Action, onCluster } from '../../components/action.tsx'
-import { Notice } from '../../components/basics.tsx'
 import { Loaded, Page } from '../../components/page.tsx'
-import { SettingField, Settings } from '../../components/settings.tsx'
-import { api, link } from '../../state/api.ts'
+import { SettingField, Settings, useShownSetting } from '../../components/settings.tsx'
+import { api, link, seen } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
+import { retentionPreview } from '../topics/losses.tsx'
 
 export function TopicDefaults (): VNode {
   const defaults = usePolled(api('GET /cluster/defaults'))
@@ -20,15 +20,19 @@ export function TopicDefaults (): VNode {
   </Page>
 }
 
-function EditDefault ({ setting }: { setting: Setting }): VNode {
+function EditDefault ({ setting: opened }: { setting: Setting }): VNode {
+  const { name } = opened
+  const [setting, reload] = useShownSetting(opened, api('GET /cluster/defaults'))
   return <Action
-    title={`Change the default of ${setting.name}`}
+    title={`Change the default of ${name}`}
     submit='Save'
     needs={onCluster('AlterConfigs')}
-    call={({ value }) => api('PATCH /cluster/defaults', { body: { [setting.name]: value ?? null } })}
-    done={() => `Changed the default of ${setting.name}.`}>
+    reload={reload}
+    {...retentionPreview(name, ({ value }) => value ?? setting.default ?? '')}
+    call={({ value }) =>
+      api('PATCH /cluster/defaults', { query: seen({ [name]: setting.value }), body: { [name]: value ?? null } })}
+    done={() => `Changed the default of ${name}.`}>
     <SettingField setting={setting} />
-    {/^(retention|cleanup)\./.test(setting.name) &&
-      <Notice tone='warning'>This also applies to existing topics, and can delete their messages at once.</Notice>}
+    <p>This applies at once to all topics without a value of their own, also to those that you may not see.</p>
   </Action>
 }

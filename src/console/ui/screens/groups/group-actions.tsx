@@ -6,9 +6,10 @@ import { Action, onGroup } from '../../components/action.tsx'
 import { Notice } from '../../components/basics.tsx'
 import { Input, momentOf, Row, Select, type Values } from '../../components/fields.tsx'
 import { Count, countColumn, totalOf } from '../../components/message-count.tsx'
-import { SettingField } from '../../components/settings.tsx'
+import { SettingField, useShownSetting } from '../../components/settings.tsx'
 import { numberColumn, Table } from '../../components/table.tsx'
-import { api, type Body, link, type Result } from '../../state/api.ts'
+import { api, type Body, link, type Result, seen } from '../../state/api.ts'
+import { useShown } from '../../state/shown.ts'
 import { plural } from '../../text/format.ts'
 
 type Reset = Result<'POST /groups/:group/reset'>
@@ -23,24 +24,30 @@ const targets = [
 ] as const
 
 export function ResetOffsets ({ group: { name, type, topics } }: { group: GroupDetails }): VNode {
-  const call = (values: Values, dryRun?: true) =>
-    api('POST /groups/:group/reset', {
-      group: name,
-      body: {
-        to: targetOf(values),
-        topic: values.topic,
-        partitions: values.partitions?.match(/\d+/g)?.map(Number),
-        count: dryRun,
-        dryRun
-      }
-    })
   return <Action
     title={`Reset the offsets of ${name}`}
     submit='Reset'
     isDestructive
     needs={onGroup('Read', name)}
-    call={values => call(values)}
-    preview={values => call(values, true)}
+    preview={values =>
+      api('POST /groups/:group/reset', {
+        group: name,
+        body: {
+          to: targetOf(values),
+          topic: values.topic,
+          partitions: values.partitions?.match(/\d+/g)?.map(Number),
+          count: true,
+          dryRun: true
+        }
+      })}
+    call={(_values, { changes }) => {
+      const moved = changes.filter(({ after }) => after !== null)
+      return api('POST /groups/:group/reset', {
+        group: name,
+        query: seen({ committed: moved.map(({ before }) => before) }),
+        body: { to: { offsets: moved.map(({ topic, partition, after }) => ({ topic, partition, offset: after! })) } }
+      })
+    }}
     showPreview={reset => <Changes reset={reset} isShared={type === 'share'} />}
     done={({ changes }) => `Reset ${plural(changes.length, 'partition')}.`}>
     {({ to, topic }) =>
@@ -66,6 +73,8 @@ export function ResetOffsets ({ group: { name, type, topics } }: { group: GroupD
             : <Select
               name='topic'
               label='Topic'
+              hint={topic === undefined && to !== 'latest' && topics.some(({ isRetryTopic }) => isRetryTopic) &&
+                'Retry topics keep their offsets.'}
               options={[['', 'All topics of the group'], ...topics.map(({ topic }) => topic)]} />}
           {topic !== undefined &&
             <Input name='partitions' label='Partitions' placeholder='All' pattern=' *\d+([ ,]+\d+)* *' />}
@@ -111,27 +120,44 @@ function Changes ({ reset: { members, changes }, isShared }: { reset: Reset, isS
   </>
 }
 
-export function EditSetting ({ group, setting }: { group: string, setting: Setting }): VNode {
+export function EditSetting ({ group, setting: opened }: { group: string, setting: Setting }): VNode {
+  const { name } = opened
+  const [setting, reload] = useShownSetting(opened, api('GET /groups/:group/settings', { group }))
   return <Action
-    title={`Change ${setting.name}`}
+    title={`Change ${name}`}
     submit='Save'
     needs={onGroup('AlterConfigs', group)}
-    call={({ value }) => api('PATCH /groups/:group/settings', { group, body: { [setting.name]: value ?? null } })}
-    done={() => `Changed ${setting.name}.`}>
+    reload={reload}
+    call={({ value }) =>
+      api('PATCH /groups/:group/settings', {
+        group,
+        query: seen({ [name]: setting.value }),
+        body: { [name]: value ?? null }
+      })}
+    done={() => `Changed ${name}.`}>
     <SettingField setting={setting} />
   </Action>
 }
 
-export function DeleteGroup ({ group: { name, topics, members, partitions } }: { group: GroupDetails }): VNode {
+export function DeleteGroup ({ group }: { group: GroupDetails }): VNode {
+  const [{ name, topics, members, partitions }, reload] = useShown(
+    group,
+    api('GET /groups/:group', { group: group.name }),
+    details => details
+  )
+  const rowsOf = (only: string | undefined) => partitions.filter(({ topic }) => topic === (only ?? topic))
   return <Action
     title={`Delete ${name}`}
     submit='Delete offsets'
     isDestructive
     needs={onGroup('Delete', name)}
-    call={({ topic }) =>
-      topic === undefined
-        ? api('DELETE /groups/:group', { group: name })
-        : api('DELETE /groups/:group/offsets/:topic', { group: name, topic })}
+    reload={reload}
+    call={({ topic }) => {
+      const query = seen({ offsets: rowsOf(topic).map(row => [row.topic, row.partition, row.committed]) })
+      return topic === undefined
+        ? api('DELETE /groups/:group', { group: name, query })
+        : api('DELETE /groups/:group/offsets/:topic', { group: name, topic, query })
+    }}
     done={(_result, { topic }) => topic === undefined ? `Deleted ${name}.` : `Deleted the offsets of ${topic}.`}
     next={() => link('groups')}>
     {({ topic }) =>
@@ -141,14 +167,25 @@ export function DeleteGroup ({ group: { name, topics, members, partitions } }: {
           label='What to delete'
           options={[
             ['', 'The whole group'],
-            ...topics.map(({ topic }) => [topic, `Its offsets of ${topic}`] as const)
+            // The chosen topic stays an option after a reload, or the choice would fall back to the whole group.
+            ...[...new Set([...group.topics, ...topics].map(({ topic }) => topic))]
+              .map(topic => [topic, `Its offsets of ${topic}`] as const)
           ]} />
         <Notice tone='warning'>
           The group forgets its position in{' '}
-          {plural(partitions.filter(row => topic === undefined || row.topic === topic).length, 'partition')}. Its
-          consumers will start from the beginning or the end, as they are configured.
+          {plural(rowsOf(topic).length, 'partition')}. Its consumers will start from the beginning or the end, as they
+          are configured.
           {members.length > 0 && ` Stop its ${plural(members.length, 'member')} first.`}
         </Notice>
+        <Table<GroupDetails['partitions'][number]>
+          label='Offsets to delete'
+          rows={rowsOf(topic)}
+          keyOf={row => `${row.topic} ${row.partition}`}
+          columns={[
+            { title: 'Topic', value: row => row.topic },
+            { title: 'Partition', width: 84, value: row => row.partition },
+            numberColumn('Offset', row => row.committed)
+          ]} />
       </>}
   </Action>
 }

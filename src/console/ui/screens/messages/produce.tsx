@@ -23,6 +23,7 @@ export function Produce ({ topic }: { topic: string }): VNode {
     call={({ headers, partition, delay, messageGroup, delayName, hold, priority, idIn, ...content }) =>
       api('POST /topics/:topic/messages/batch', {
         topic,
+        query: { create: false },
         body: {
           messages: [{
             ...contentIn(content),
@@ -123,6 +124,7 @@ export function Resend ({ topic, message }: { topic: string, message: Message })
     call={({ target, headers, delay, tombstone }) =>
       api('POST /topics/:topic/messages/batch', {
         topic: target!,
+        query: { create: false },
         body: {
           messages: [{
             key: same(message.key),

@@ -6,8 +6,9 @@ import { Card, Facts, Notice } from '../../components/basics.tsx'
 import { Input, Row } from '../../components/fields.tsx'
 import { readable } from '../../components/settings.tsx'
 import { numberColumn, Table } from '../../components/table.tsx'
-import { api } from '../../state/api.ts'
 import { bytes, duration } from '../../text/format.ts'
+import { retentionPreview } from './losses.tsx'
+import { alterTopic, useShownTopic } from './topic-actions.tsx'
 
 interface Props {
   readonly topic: TopicDetails
@@ -51,23 +52,27 @@ export function SwitchTiering ({ topic }: Props): VNode {
   return isOn(topic, tieringSetting) ? <TurnOff topic={topic} /> : <TurnOn topic={topic} />
 }
 
-function TurnOn ({ topic }: Props): VNode {
+function TurnOn (opened: Props): VNode {
+  const [topic, reload] = useShownTopic(opened.topic)
   const { name } = topic
   return <Action
     title={`Turn on tiered storage for ${name}`}
     submit='Turn on'
     needs={onTopic('AlterConfigs', name)}
+    reload={reload}
+    {...retentionPreview(
+      'retention.ms',
+      ({ retention }) => retention ?? settingOf(topic, 'retention.ms')!.value!,
+      name
+    )}
     call={({ local, retention }) =>
-      api('PATCH /topics/:topic/settings', {
-        topic: name,
-        body: {
-          [tieringSetting]: true,
-          // The consent to delete an earlier archive must not apply to the new one, nor must its pause.
-          'remote.log.delete.on.disable': null,
-          'remote.log.copy.disable': null,
-          ...local && { 'local.retention.ms': local },
-          ...retention && { 'retention.ms': retention }
-        }
+      alterTopic(topic, {
+        [tieringSetting]: true,
+        // The consent to delete an earlier archive must not apply to the new one, nor must its pause.
+        'remote.log.delete.on.disable': null,
+        'remote.log.copy.disable': null,
+        ...local && { 'local.retention.ms': local },
+        ...retention && { 'retention.ms': retention }
       })}
     done={() => `Turned on tiered storage for ${name}.`}>
     <p>Consumers read archived messages like any others. Turning this off again deletes the archive.</p>
@@ -82,15 +87,17 @@ function TurnOn ({ topic }: Props): VNode {
   </Action>
 }
 
-function TurnOff ({ topic: { name, archive, bytes: localBytes, groups } }: Props): VNode {
-  const body = { [tieringSetting]: false, 'remote.log.delete.on.disable': true }
+function TurnOff (opened: Props): VNode {
+  const [topic, reload] = useShownTopic(opened.topic)
+  const { name, archive, bytes: localBytes, groups } = topic
   return <Action
     title={`Turn off tiered storage for ${name}`}
     submit='Delete the archive'
     isDestructive
     confirm={name}
     needs={onTopic('AlterConfigs', name)}
-    call={() => api('PATCH /topics/:topic/settings', { topic: name, body })}
+    reload={reload}
+    call={() => alterTopic(topic, { [tieringSetting]: false, 'remote.log.delete.on.disable': true })}
     done={() => `Turned off tiered storage for ${name}.`}>
     <Notice tone='warning'>
       This deletes all messages that are no longer on the brokers' disks. It cannot be undone. To keep them and only

@@ -1,6 +1,5 @@
 /** The dialogs that create, change and delete topics. */
 import type { VNode } from 'preact'
-import type { Setting } from '../../../api/schemas/common.ts'
 import type { TopicDetails } from '../../../api/schemas/topics.ts'
 import { Action, onCluster, onTopic } from '../../components/action.tsx'
 import { Facts, Notice } from '../../components/basics.tsx'
@@ -8,12 +7,23 @@ import { Checkbox, Input, numberOf, Row, Select, TextArea, type Values } from '.
 import { SettingField } from '../../components/settings.tsx'
 import { Count, countColumn, totalOf } from '../../components/message-count.tsx'
 import { numberColumn, Table } from '../../components/table.tsx'
-import { api, link, seen } from '../../state/api.ts'
+import { api, type Body, link, seen } from '../../state/api.ts'
 import { useShown } from '../../state/shown.ts'
-import { bytes, count, messages, plural } from '../../text/format.ts'
+import { count, messages, plural } from '../../text/format.ts'
 import { pairsOf } from '../../text/pairs.ts'
+import { Contents, LaterMessages, retentionPreview, retentionSettings } from './losses.tsx'
 
 type Partition = TopicDetails['partitions'][number]
+
+export const useShownTopic = (topic: TopicDetails) =>
+  useShown(topic, api('GET /topics/:topic', { topic: topic.name }), details => details)
+
+/** Changes settings if they are still as shown. Each setting of the retention decides what the others delete. */
+export function alterTopic ({ name, id, settings }: TopicDetails, body: Body<'PATCH /topics/:topic/settings'>) {
+  const names = Object.keys(body).flatMap(name => retentionSettings.includes(name) ? retentionSettings : name)
+  const shown = settings.filter(({ name }) => names.includes(name)).map(({ name, value }) => [name, value])
+  return api('PATCH /topics/:topic/settings', { topic: name, query: seen({ id, ...Object.fromEntries(shown) }), body })
+}
 
 export function CreateTopic (): VNode {
   return <Action
@@ -73,26 +83,26 @@ export function CreateTopic (): VNode {
   </Action>
 }
 
-export function DeleteTopic ({ topic }: { topic: TopicDetails }): VNode {
-  const { name } = topic
+export function DeleteTopic ({ topic }: { topic: string }): VNode {
   return <Action
-    title={`Delete ${name}`}
+    title={`Delete ${topic}`}
     submit='Delete topic'
     isDestructive
-    confirm={name}
-    needs={onTopic('Delete', name)}
-    call={() => api('DELETE /topics/:topic', { topic: name })}
-    done={() => `Deleted ${name}.`}
+    confirm={topic}
+    needs={onTopic('Delete', topic)}
+    preview={() => api('GET /topics/:topic/contents', { topic })}
+    showPreview={contents => <Contents {...contents} />}
+    call={({ later }, { id, groups, schedules, written, delayed, halves }) =>
+      api('DELETE /topics/:topic', {
+        topic,
+        query: seen({ id, groups, schedules, ...!later && { written, delayed, halves } })
+      })}
+    done={() => `Deleted ${topic}.`}
     next={() => link('topics')}>
     <Notice tone='warning'>
-      This deletes the topic with all its messages, including delayed and archived ones. It cannot be undone.
+      This deletes the topic with its settings, its archive and all that is listed below. It cannot be undone.
     </Notice>
-    <Facts
-      facts={{
-        Messages: <Count of={topic.stored} />,
-        Size: bytes(topic.totalBytes),
-        'Read by': topic.groups.map(({ group }) => group).join(', ') || 'No group'
-      }} />
+    <LaterMessages />
   </Action>
 }
 
@@ -139,14 +149,16 @@ export function Truncate ({ topic }: { topic: string }): VNode {
 }
 
 export function AddPartitions ({ topic }: { topic: TopicDetails }): VNode {
-  const { name, partitions: { length } } = topic
+  const [{ name, id, partitions: { length } }, reload] = useShownTopic(topic)
   return <Action
     title={`Add partitions to ${name}`}
     submit='Add'
     needs={onTopic('Alter', name)}
+    reload={reload}
     call={({ total, force }) =>
       api('POST /topics/:topic/partitions', {
         topic: name,
+        query: seen({ id, partitions: length }),
         body: { total: Number(total), force: force !== undefined }
       })}
     done={(_result, { total }) => `The topic now has ${total} partitions.`}>
@@ -167,42 +179,43 @@ export function ReleaseSlots ({ topic }: { topic: string }): VNode {
     isDestructive
     confirm={topic}
     needs={onTopic('Alter', topic)}
-    call={({ deleteMessages, oldProducersStopped }) =>
+    preview={() => api('GET /topics/:topic/contents', { topic })}
+    showPreview={({ messages }, { deleteMessages }) =>
+      <Facts facts={{ 'Messages to delete': deleteMessages ? <Count of={messages} /> : 'None' }} />}
+    call={({ deleteMessages, later, oldProducersStopped }, { id, written }) =>
       api('POST /topics/:topic/release-slots', {
         topic,
+        query: seen({ id, ...deleteMessages && !later && { written } }),
         body: { deleteMessages: deleteMessages !== undefined, oldProducersStopped: oldProducersStopped !== undefined }
       })}
     done={({ freed, kept }) =>
       `Released ${plural(freed, 'slot')}.${kept > 0 ? ` Producers have used ${count(kept)} meanwhile.` : ''}`}>
-    <p>
-      Added partitions then get their share of the message groups. Producers may keep running, but every group must have
-      read all messages, and no delayed message may be waiting.
-    </p>
-    <Checkbox name='deleteMessages' label='Delete the messages, which a later group would read out of order' />
-    <Checkbox
-      name='oldProducersStopped'
-      label='No ordered producer of an earlier version or another library is running' />
+    {({ deleteMessages }) =>
+      <>
+        <p>
+          Added partitions then get their share of the message groups. Producers may keep running, but every group must
+          have read all messages, and no delayed message may be waiting.
+        </p>
+        <Checkbox name='deleteMessages' label='Delete the messages, which a later group would read out of order' />
+        {deleteMessages && <LaterMessages />}
+        <Checkbox
+          name='oldProducersStopped'
+          label='No ordered producer of an earlier version or another library is running' />
+      </>}
   </Action>
 }
 
-export function EditSetting ({ topic, setting: opened }: { topic: string, setting: Setting }): VNode {
-  const [setting, reload] = useShown(
-    opened,
-    api('GET /topics/:topic', { topic }),
-    ({ settings }) => settings.find(({ name }) => name === opened.name)
-  )
+export function EditSetting ({ topic: opened, name }: { topic: TopicDetails, name: string }): VNode {
+  const [topic, reload] = useShownTopic(opened)
+  const setting = topic.settings.find(setting => setting.name === name)!
   return <Action
-    title={`Change ${setting.name}`}
+    title={`Change ${name}`}
     submit='Save'
-    needs={onTopic('AlterConfigs', topic)}
+    needs={onTopic('AlterConfigs', topic.name)}
     reload={reload}
-    call={({ value }) =>
-      api('PATCH /topics/:topic/settings', {
-        topic,
-        query: seen({ [setting.name]: setting.value }),
-        body: { [setting.name]: value ?? null }
-      })}
-    done={() => `Changed ${setting.name}.`}>
+    {...retentionPreview(name, ({ value }) => value ?? setting.default ?? '', topic.name)}
+    call={({ value }) => alterTopic(topic, { [name]: value ?? null })}
+    done={() => `Changed ${name}.`}>
     <SettingField setting={setting} />
   </Action>
 }
@@ -210,23 +223,26 @@ export function EditSetting ({ topic, setting: opened }: { topic: string, settin
 export function MovePartition (
   { topic, partition: { partition, replicas } }: { topic: string, partition: Partition }
 ): VNode {
-  const call = ({ to, count }: Values, dryRun?: true) =>
-    api('PUT /moves/:topic/:partition', {
-      topic,
-      partition,
-      body: { to: to!.match(/\d+/g)!.map(Number), replicas: numberOf(count), dryRun }
-    })
+  const bodyOf = ({ to, count }: Values) => ({ to: to!.match(/\d+/g)!.map(Number), replicas: numberOf(count) })
   return <Action
     title={`Move partition ${partition} of ${topic}`}
     submit='Move'
     needs={onCluster('Alter')}
-    call={values => call(values)}
-    preview={values => call(values, true)}
+    preview={values =>
+      api('PUT /moves/:topic/:partition', { topic, partition, body: { ...bodyOf(values), dryRun: true } })}
+    call={(values, { moves: [move] }) =>
+      api('PUT /moves/:topic/:partition', {
+        topic,
+        partition,
+        query: seen({ from: move?.from ?? bodyOf(values).to }),
+        body: bodyOf(values)
+      })}
     showPreview={({ moves: [move] }) =>
       move === undefined
         ? <p>Nothing changes.</p>
         : <Facts facts={{ From: move.from.join(', '), To: move.to.join(', ') }} />}
-    done={() => 'The move has started. The Brokers screen shows it until it ends.'}>
+    done={({ moves }) =>
+      moves.length === 0 ? 'Nothing has changed.' : 'The move has started. The Brokers screen shows it until it ends.'}>
     <Input
       name='to'
       label='Brokers'
@@ -238,17 +254,27 @@ export function MovePartition (
   </Action>
 }
 
-export function ChangeLeader (
-  { topic, partition: { partition, inSync, leader } }: { topic: string, partition: Partition }
-): VNode {
+export function ChangeLeader ({ topic, partition: opened }: { topic: string, partition: Partition }): VNode {
+  const [{ partition, inSync, leader }, reload] = useShown(
+    opened,
+    api('GET /topics/:topic', { topic }),
+    ({ partitions }) => partitions[opened.partition]
+  )
   return <Action
     title={`Change the leader of partition ${partition}`}
     submit='Change leader'
     needs={onCluster('Alter')}
+    reload={reload}
     call={({ broker }) =>
-      api('PUT /topics/:topic/partitions/:partition/leader', { topic, partition, body: { broker: Number(broker) } })}
+      api('PUT /topics/:topic/partitions/:partition/leader', {
+        topic,
+        partition,
+        query: seen({ leader }),
+        body: { broker: Number(broker) }
+      })}
     done={(_result, { broker }) => `Broker ${broker} is now the preferred leader.`}>
     <Select
+      key={leader}
       name='broker'
       label='New leader'
       options={inSync.filter(id => id !== leader).map(id => [String(id), `Broker ${id}`] as const)} />

@@ -102,7 +102,7 @@ function TopicSettings ({ topic }: { topic: TopicDetails }): VNode {
       dialogOf={setting =>
         setting.name === tieringSetting
           ? <SwitchTiering topic={topic} />
-          : <EditSetting topic={topic.name} setting={setting} />} />
+          : <EditSetting topic={topic} name={setting.name} />} />
     {topic.settings.length > 0 && !['compacted', 'internal'].includes(topic.kind) && <Tiering topic={topic} />}
     <Card
       title='Delete'
@@ -110,7 +110,7 @@ function TopicSettings ({ topic }: { topic: TopicDetails }): VNode {
       actions={
         <>
           <Opener kind='danger' dialog={<Truncate topic={topic.name} />}>Delete messages</Opener>
-          <Opener kind='danger' icon='trash' dialog={<DeleteTopic topic={topic} />}>Delete topic</Opener>
+          <Opener kind='danger' icon='trash' dialog={<DeleteTopic topic={topic.name} />}>Delete topic</Opener>
         </>
       } />
   </>
