@@ -5,6 +5,7 @@ import { printable } from '../../base/text/printable.ts'
 import { spanAsText } from '../../base/text/span.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { BrokerStatus, ClusterStatus, Moving, Placed } from '../../client/admin/cluster-admin.ts'
+import { isDrained } from '../../client/admin/move-outcomes.ts'
 import {
   hiddenText,
   type PartitionMove,
@@ -45,7 +46,11 @@ export function statusAsJson (
       voters: voters.map(member => withLag(member, status)),
       observers: observers.map(member => withLag(member, status))
     },
-    brokers: brokers.map(broker => ({ ...broker, state: stateOf(broker), disk: disks?.get(broker.nodeId) ?? null })),
+    brokers: brokers.map(broker => ({
+      ...broker,
+      state: stateOf(broker, status),
+      disk: disks?.get(broker.nodeId) ?? null
+    })),
     leaderlessPartitions: leaderless(placed),
     underReplicatedPartitions: underReplicated(placed),
     moving
@@ -75,7 +80,7 @@ export function statusAsText (
       ? []
       : [countsAsText(' of internal topics', select(true)) + (listsInternal ? '' : ' (--internal lists them)')],
     ...backupLines(status),
-    brokerTable(brokers, disks),
+    brokerTable(status, disks),
     'members of the metadata group'
   ]
   const members = new Table(['broker', 'member', 'part', 'end offset', 'lag', 'last heard'])
@@ -166,14 +171,15 @@ function backupLines ({ lastBackup }: ClusterStatus): string[] {
   return [printable(`last backup ${id}  ${age} ago  ${formatBytes(bytes)}`)]
 }
 
-function brokerTable (brokers: readonly BrokerStatus[], disks: Disks | undefined): string {
-  return tableText(brokers, {
+function brokerTable (status: ClusterStatus, disks: Disks | undefined): string {
+  return tableText(status.brokers, {
     id: broker => broker.nodeId,
     name: broker => broker.name,
     clients: ({ host, port }) => formatAddress({ host, port }),
     brokers: ({ raftHost, raftPort }) => raftPort === 0 ? '' : formatAddress({ host: raftHost, port: raftPort }),
     rack: broker => broker.rack ?? '',
-    state: broker => stateOf(broker) + (broker.unfit ? `, unfit (${broker.unfit})` : broker.isFull ? ', full' : ''),
+    state: broker =>
+      stateOf(broker, status) + (broker.unfit ? `, unfit (${broker.unfit})` : broker.isFull ? ', full' : ''),
     partitions: broker => broker.replicas,
     leads: broker => broker.leaders,
     behind: broker => broker.behind,
@@ -240,8 +246,10 @@ export const nameOf = (id: number, brokers: readonly BrokerStatus[]): string => 
 }
 
 /** A new controller waits for a whole session before it marks a broker as down. */
-function stateOf ({ fenced, draining, leaving, silentMs }: BrokerStatus): string {
-  const states = [...fenced ? ['down'] : [], ...draining ? ['draining'] : [], ...leaving && !fenced ? ['stopping'] : []]
+function stateOf (broker: BrokerStatus, status: ClusterStatus): string {
+  const { fenced, draining, leaving, silentMs } = broker
+  const drain = isDrained(broker, status) ? 'drained' : 'draining'
+  const states = [...fenced ? ['down'] : [], ...draining ? [drain] : [], ...leaving && !fenced ? ['stopping'] : []]
   return states.join(', ') || (silentMs < 0 ? 'unreachable' : 'up')
 }
 

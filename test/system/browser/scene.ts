@@ -25,6 +25,7 @@ export async function openScene (t: Test) {
     httpConsole: 'auto',
     monitorIntervalMs: 5000,
     logDir,
+    archiveStore: await temporaryFolder(t),
     offsetsRetentionMs: 7 * 86_400_000
   })
   const { address } = brokers.running.get(0)!
@@ -71,5 +72,19 @@ export async function openScene (t: Test) {
     return id
   }
 
-  return { folder, address, origin, browser, tab, client, queue, createTopic, topicNames, flood, buryJob }
+  return {
+    brokers,
+    cluster,
+    folder,
+    address,
+    origin,
+    browser,
+    tab,
+    client,
+    queue,
+    createTopic,
+    topicNames,
+    flood,
+    buryJob
+  }
 }

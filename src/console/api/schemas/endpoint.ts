@@ -74,8 +74,11 @@ export function nameOf (segment: string): string {
 
 /** Returns a fact as it is, or a hash (FNV-1a) of it if it is too long for the parameter `seen` of a URL. */
 export function shortFact (fact: unknown): unknown {
-  const json = JSON.stringify(fact ?? null, (_name, value: unknown) =>
- value?.constructor === Object ? Object.entries(value).sort(([a], [b]) => a < b ? -1 : 1) : value ?? null)
+  const json = JSON.stringify(
+    fact ?? null,
+    (_name, value: unknown) =>
+      value?.constructor === Object ? Object.entries(value).sort(([a], [b]) => a < b ? -1 : 1) : value ?? null
+  )
   if (json.length <= 200) return fact
   let hash = 0xcbf29ce484222325n
   for (const byte of new TextEncoder().encode(json)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n)
