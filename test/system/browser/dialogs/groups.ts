@@ -16,11 +16,11 @@ export const cases: readonly Case[] = [{
     const topic = 'skipped'
     await createTopic(topic)
     const [first, second] = await send(client, topic, 'a', 'b')
-    await client.admin().resetOffsets('skipper', { topic, to: first!.offset })
+    await client.admin().resetOffsets('skipper', { topic, to: { offset: first!.offset } })
     await tab.open('/ui/groups/skipper', 'Reset offsets')
     await tab.action.getByLabel('Reset to').selectOption('The end')
     await tab.previewed()
-    await client.admin().resetOffsets('skipper', { topic, to: second!.offset })
+    await client.admin().resetOffsets('skipper', { topic, to: { offset: second!.offset } })
     t.match(await tab.confirmChanged('Reset'), 'Messages to skip: 1')
     await send(client, topic, 'c')
     await tab.confirm('Reset')
@@ -166,7 +166,6 @@ export const cases: readonly Case[] = [{
     )
     await t.rejects(tab.confirm('Roll back'), /Failed/)
     await until(async () => (await valuesIn(client, topic)).includes('half'))
-    await producer.close()
   }
 }, {
   dialog: 'connections Close',
