@@ -350,20 +350,14 @@ t.test('delayed messages are listed in pages, rescheduled and cancelled', async 
   t.equal((await api(`DELETE /topics/curl/delayed/${ids[1]}`)).status, 404)
 })
 
-t.test('a truncation refuses a recent time in place of an offset', async t => {
-  await ok('POST /topics', { name: 'dated', partitions: 1 })
-  await ok('POST /topics/dated/messages', 'a')
-  const pastMs = Date.now() - 3 * 86_400_000
-  const day = Number(new Date(pastMs).toISOString().slice(0, 10).replaceAll('-', ''))
-  for (const below of [day, 20200101, pastMs, Math.floor(pastMs / 1000)]) {
-    t.equal((await api('POST /topics/dated/truncate', { below })).status, 400)
+t.test('a truncation refuses an offset beyond the end of any partition', async t => {
+  await ok('POST /topics', { name: 'dated', partitions: 2 })
+  const { offset } = await ok('POST /topics/dated/messages?partition=0', 'a')
+  for (const below of [offset + 1, 20200101, [{ partition: 0, offset: offset + 2 }]]) {
+    t.match((await api('POST /topics/dated/truncate', { below })).json, { status: 400, detail: /ends at offset/ })
   }
-  for (const below of [1e9, 2 ** 31 - 1, 1e12, 20991231]) {
-    t.match((await ok('POST /topics/dated/truncate', { below, dryRun: true })).changes, [{
-      before: 0,
-      after: /^[1-9]/
-    }])
-  }
+  const { changes } = await ok('POST /topics/dated/truncate', { below: [{ partition: 0, offset: offset + 1 }] })
+  t.same(changes, [{ partition: 0, before: 0, after: offset + 1 }])
 })
 
 t.test('a held message is replaced and released, and releases the next of its chain', async t => {

@@ -1,6 +1,19 @@
 /** The endpoints for the cluster, its brokers, and the placement of replicas. */
 import * as v from 'valibot'
-import { byteRate, doc, dryRun, incomplete, int32, known, page, paging, search, seen, setting, whole } from './common.ts'
+import {
+  byteRate,
+  doc,
+  dryRun,
+  incomplete,
+  int32,
+  known,
+  page,
+  paging,
+  search,
+  seen,
+  setting,
+  whole
+} from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 import { ofPartition } from './topics.ts'
 

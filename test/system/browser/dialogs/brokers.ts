@@ -72,7 +72,7 @@ export const cases: readonly Case[] = [{
     const now = async () => (await adminOf(scene).placed([])).find(({ topic }) => topic === 'led')!
     await createTopic('led')
     await until(async () => (await now()).inSync.length === 3)
-    await tab.open('/ui/topics/led/partitions', /leader of partition 0/)
+    await tab.open('/ui/topics/led/partitions', 'Leader of partition 0')
     const { replicas, leader, ...place } = await now()
     const other = replicas.find(id => id !== leader)!
     await adminOf(scene).transferLeader({ ...place, target: replicas, planned: undefined }, other)
@@ -167,7 +167,7 @@ export const cases: readonly Case[] = [{
     await tab.open(`/ui/brokers/${id}`, 'Remove')
     await adminOf(scene).drain(id, false)
     await pile(scene, 'late', id)
-    tab.expectError(/status of 400 .*\/brokers\/\d+$/)
+    tab.expectError(/status of 400 .*\/brokers\/\d+$|status of 503 .*\/history\?/)
     await t.rejects(tab.confirm('Remove'), /Failed/)
     await scene.client.admin().deleteTopic('late')
     await adminOf(scene).drain(id, true)

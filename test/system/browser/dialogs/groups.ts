@@ -177,7 +177,7 @@ export const cases: readonly Case[] = [{
       return client
     }
     const first = await connect()
-    await tab.visit('/ui/connections')
+    await tab.visit('/ui/connections?filter=visitor')
     await tab.control(/^Close the connection/, tab.page.getByRole('row', { name: 'visitor' }).first()).click()
     await first.close()
     await using _second = await connect()
