@@ -1,6 +1,7 @@
 /** Implements `transactions list`, `describe` and `abort`, for transactions that hold up consumers. */
 import { systemClock } from '../../base/clock.ts'
 import { suggestion } from '../../base/text/nearest.ts'
+import { spanAsText } from '../../base/text/span.ts'
 import {
   abortProblem,
   isOpen,
@@ -10,6 +11,7 @@ import {
 } from '../../client/admin/transaction-admin.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { CliError, exitCode, notFoundError, usageError } from '../failure.ts'
+import { confirm, mustConfirm } from '../terminal/confirm.ts'
 import { printJson, printLine, printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { countPartitions, transactionAsJson, transactionAsText, transactionsAsText } from './transaction-view.ts'
@@ -84,6 +86,14 @@ export async function abortTransaction (session: Session, flags: TransactionFlag
       }`,
       exitCode.rejected
     )
+  }
+  // The transaction that the user has seen in a list may have ended, and its producer may have begun the next.
+  if (mustConfirm(flags)) {
+    const age = spanAsText(Math.max(0, systemClock.wallMs() - transaction.startedMs!))
+    await confirm(session, flags, `abort the transaction of ${id} that began ${age} ago`)
+    if ((await admin.find(id))?.startedMs !== transaction.startedMs) {
+      throw new CliError(`that transaction of ${id} has ended meanwhile, so nothing was aborted`, exitCode.rejected)
+    }
   }
   const left = await admin.abort(transaction)
   const problem = abortProblem(transaction, left)

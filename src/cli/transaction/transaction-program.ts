@@ -1,6 +1,7 @@
 /** Defines the `ringmq transactions` commands, with their flags and help. */
 import type { Command } from 'commander'
 import { addClientGroup } from '../client-command.ts'
+import { yesOption } from '../terminal/confirm.ts'
 
 export function addTransactionCommands (program: Command): void {
   const add = addClientGroup(
@@ -33,6 +34,7 @@ export function addTransactionCommands (program: Command): void {
     ['abort billing-1'],
     commands => commands.abortTransaction
   )
+    .option(...yesOption)
     .addHelpText(
       'after',
       '\nThe producer gets an error at its next request. Brokers also abort any transaction that exceeds its timeout.'

@@ -1,5 +1,6 @@
 /** Operations on an existing topic: adding partitions and deleting its oldest messages. */
 import { systemClock } from '../../base/clock.ts'
+import { readTopicSetting, withoutUnit } from '../../config/topic-config.ts'
 import { createPartitions } from '../../protocol/apis/create-partitions.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { deleteRecords } from '../../protocol/apis/delete-records.ts'
@@ -9,6 +10,7 @@ import { outlastElection } from '../cluster/elections.ts'
 import { unknownMsMax } from '../cluster/topic-router.ts'
 import { beforeDeadline, retrying } from '../deadlines.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
+import { RingMQError } from '../errors/error.ts'
 import { harmOfMovedKeys } from './moved-keys.ts'
 
 /** The client supplies these two texts, because a DeleteRecords response has no error message. */
@@ -17,6 +19,15 @@ const compactedOnly =
 const noSpace = 'the disk is faulty, or is full and this deletion frees too little; delete more, or enlarge the disk'
 /** How long a deletion waits for replicas to accept the request to free space. One that hangs must not hold it up. */
 const freeingMsMax = 2000
+
+/** Returns a setting's value as a topic would store it. @throws RingMQError  INVALID_ARGUMENT */
+export function storedValue (name: string, text: string): string {
+  const refuse = (problem: string): never => {
+    throw new RingMQError('INVALID_ARGUMENT', problem)
+  }
+  const { value, problem } = readTopicSetting(name, withoutUnit(name, text, refuse))
+  return value ?? refuse(problem)
+}
 
 /** @throws BrokerError  POLICY_VIOLATION if the topic's policy would make {@link deleteBelow} fail */
 export async function checkDeletable (cluster: Cluster, topic: string): Promise<void> {

@@ -78,6 +78,18 @@ t.test('a group with members, and without', async t => {
   })
 })
 
+t.test('a reset of all topics does not rewind a retry topic', async t => {
+  for (const topic of ['tried', 'tried.trier.retry']) {
+    await run('create-topic', '--topic', topic)
+    await run('group', 'reset-offsets', 'trier', '--topic', topic, '--to-latest', '--execute')
+  }
+  const topicsOf = async (target: string): Promise<string[]> =>
+    JSON.parse((await run('group', 'reset-offsets', 'trier', '--all-topics', target, '--json')).stdout)
+      .changes.map(({ topic }: { topic: string }) => topic)
+  t.same(await topicsOf('--to-earliest'), ['tried'])
+  t.same(await topicsOf('--to-latest'), ['tried', 'tried.trier.retry'])
+})
+
 t.test('reset-offsets shows the plan first; consumers go on where it says', async t => {
   await run('create-topic', '--topic', 'again')
   await run('produce', '--topic', 'again', '--message', 'x', '--count', '10')

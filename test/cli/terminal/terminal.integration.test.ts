@@ -55,6 +55,23 @@ t.test('a command that may destroy unread data asks first', needsLinux, async t 
   t.equal(await onTerminal(t, `topic delete orders --yes ${at}`).code, 0)
 })
 
+t.test('an abort spares the transaction that begins while it asks', needsLinux, async t => {
+  await using client = new RingMQ({ brokers: broker.address })
+  const producer = client.producer({ transactionalId: 'booker' })
+  let command!: ReturnType<typeof onTerminal>
+  await producer.transaction(async transaction => {
+    await transaction.send({ topic: 'booked', value: 'slow' })
+    command = onTerminal(t, `transactions abort booker ${at}`)
+    await command.until(/that began .* ago[^]*\[y\/N\]/)
+  })
+  await producer.transaction(async transaction => {
+    await transaction.send({ topic: 'booked', value: 'healthy' })
+    command.child.stdin!.write('y\n')
+    await command.until(/nothing was aborted/)
+  })
+  t.not(await command.code, 0)
+})
+
 t.test('SIGHUP stops a broker in order, and makes a command fail', needsLinux, async t => {
   const hangUp = async (line: string, ready: RegExp): Promise<number> => {
     const { until, code } = onTerminal(t, line)

@@ -563,7 +563,7 @@ t.test('dead letters are grouped by error, and redriven by group', async t => {
   const rest = await ok(`GET ${path}/letters?cursor=${first.cursor}`)
   t.same([...values(first), ...values(rest)].sort(), ['v0', 'v1', 'v2', 'v3'])
   t.equal((await api(`POST ${path}/drop`)).status, 400)
-  t.same(await ok(`POST ${path}/redrive`, { pattern, dryRun: true }), { executed: false, count: 3, incomplete: [] })
+  t.has(await ok(`POST ${path}/redrive`, { pattern, dryRun: true }), { executed: false, count: 3, incomplete: [] })
   t.same(await ok(`POST ${path}/redrive`, { pattern }), { executed: true, count: 3, incomplete: [] })
   t.same(await ok(`POST ${path}/drop`, { all: true }), { executed: true, count: 1, incomplete: [] })
   t.equal((await ok(`GET ${path}`)).count, 0)

@@ -1,11 +1,10 @@
 /** The routes for topics and their settings. */
 import { creationOf, untilLed } from '../../../client/admin/admin.ts'
 import { fewestReplicas } from '../../../protocol/domain/placement/risks.ts'
-import { addPartitions, deleteBelow, previewDeletion } from '../../../client/admin/topic-admin.ts'
+import { addPartitions, deleteBelow, previewDeletion, storedValue } from '../../../client/admin/topic-admin.ts'
 import type { PartitionStorage } from '../../../client/admin/topic-storage.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { orderedTopic, placedGroups } from '../../../client/ordered/slot-list.ts'
-import { readTopicSetting, withoutUnit } from '../../../config/topic-config.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { invalid } from '../problem.ts'
 import { pageOf } from '../paging.ts'
@@ -150,14 +149,6 @@ export const topicRoutes = [
 
 const contents = async (context: RouteContext, name: string): Promise<schemas.TopicContents> =>
   await contentsOf(new Survey(context), await topicOf(context, name))
-
-function storedValue (name: string, text: string): string {
-  const refuse = (problem: string): never => {
-    throw invalid(problem)
-  }
-  const { value, problem } = readTopicSetting(name, withoutUnit(name, text, refuse))
-  return value ?? refuse(problem)
-}
 
 async function describe (
   survey: Survey,

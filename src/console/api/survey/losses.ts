@@ -2,7 +2,6 @@
 import { systemClock } from '../../../base/clock.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { listHalves } from '../../../client/half/half-list.ts'
-import { hasCleanupPolicy } from '../../../config/topic-config.ts'
 import { takePage } from '../paging.ts'
 import type { RetentionLoss, TopicContents } from '../schemas/topics.ts'
 import { countMessages, sumOfCounts } from './counts.ts'
@@ -17,11 +16,14 @@ import { type Survey, total } from './survey.ts'
 
 const listedMax = 1000
 
+const hasCleanupPolicy = (values: Readonly<Record<string, string>>, policy: string): boolean =>
+  (values['cleanup.policy'] ?? 'delete').includes(policy)
+
 export async function contentsOf (survey: Survey, topic: TopicInfo): Promise<TopicContents> {
   const { name, id, partitions } = topic
   const [{ starts, ends }, positions, pending] = await Promise.all([
     logsOf(survey, [topic]),
-    groupPositions(survey, await allGroups(survey)),
+    groupPositions(survey, await allGroups(survey, { topicFilter: name })),
     !topic.internal && await mayRead(survey.context, name) ? pendingIn(survey, topic) : undefined
   ])
   const ranges = partitions.flatMap(({ index: partition }) => {
