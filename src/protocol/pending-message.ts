@@ -11,15 +11,17 @@ export const partitionError = { errorCode: int16(), errorMessage: string().nulla
  * Identifies a message by the offset in its id or, if that is -1, by its idempotency key, which is unique in the
  * partition.
  */
-const name = {
+export const pendingName = {
   offset: int64().or(-1),
-  ownId: string().nullable().or(null)
+  ownId: string().nullable().or(null),
+  /** If not 0, a change fails with INVALID_UPDATE_VERSION unless the message has this `dueMs`. */
+  ifDueMs: int64().tagged(0)
 }
 
 export const messagesRequest = {
   topics: array({
     ...topicName,
-    partitions: array({ index: int32(), messages: array(name) })
+    partitions: array({ index: int32(), messages: array(pendingName) })
   })
 }
 

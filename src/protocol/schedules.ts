@@ -29,6 +29,12 @@ export const scheduleTiming = struct({
   isDefaultOverlap: false
 })
 
+/**
+ * The version that the schedule must have, as `show` has reported it. If it has another, the request fails with
+ * INVALID_UPDATE_VERSION. The empty text creates a schedule, or fails with DUPLICATE_RESOURCE.
+ */
+export const ifVersion = string().nullable().tagged(1)
+
 export const scheduleActions = ['show', 'find', 'pause', 'resume', 'trigger'] as const
 
 /** The message or job that each run creates. `flowsVersion` is the API's first version with job flows. */

@@ -38,13 +38,16 @@ const apis = {
 type Action = keyof typeof apis
 const isQuery = (action: Action): boolean => apis[action] === delayedQuery
 
+/** With `ifDueMs`, a change fails unless the message has that due time. */
+type SeenPlace = MessagePlace & { readonly ifDueMs?: number | undefined }
 /** Identifies a message within its partition. */
-type LocalName = MessagePlace | Pick<NamedDelay, 'delayName'>
+type LocalName = SeenPlace | Pick<NamedDelay, 'delayName'>
 
 interface Target {
   readonly offset: number
   readonly ownId: string | null
   readonly dueMs: number
+  readonly ifDueMs?: number | undefined
 }
 export type PendingEntry =
   EntryContent &
@@ -79,7 +82,7 @@ export class DelayedMessages {
   }
 
   /** Queries or changes one message. @param dueMs  the new due time, for `reschedule` */
-  async request (action: Action, name: MessagePlace | NamedDelay, dueMs = -1): Promise<DelayedMessage> {
+  async request (action: Action, name: SeenPlace | NamedDelay, dueMs = -1): Promise<DelayedMessage> {
     this.#admission.enter(0)
     try {
       if ('delayName' in name) {
@@ -161,7 +164,7 @@ export class DelayedMessages {
     if (partition >= topic.partitions.length) return unknown(name, topic)
     const target = 'delayName' in name
       ? { offset: -1, ownId: name.delayName, dueMs }
-      : { offset: name.offset, ownId: null, dueMs }
+      : { offset: name.offset, ownId: null, dueMs, ifDueMs: name.ifDueMs }
     const deadlineMs = systemClock.monotonicMs() + this.#router.cluster.timeoutMs
     const { batch, response } = this.#filling(action, topic, partition)
     const index = batch.push(target) - 1
@@ -223,6 +226,7 @@ export class DelayedMessages {
 
 const causes: Readonly<Record<number, string>> = {
   [ErrorCode.POLICY_VIOLATION]: appendProblemText(AppendProblem.tooLate),
+  [ErrorCode.INVALID_UPDATE_VERSION]: 'the due time has changed since it was read',
   [ErrorCode.CONCURRENT_TRANSACTIONS]: 'an open transaction sends, cancels, releases or replaces the message'
 }
 

@@ -19,6 +19,8 @@ import type { JobRequests } from '../jobs/job-requests.ts'
 import { retryTokens } from '../jobs/retry-tokens.ts'
 import {
   allPages,
+  type Condition,
+  conditionFeature,
   type Part,
   partOf,
   type PartQuery,
@@ -53,6 +55,8 @@ export interface JobSchedule extends Omit<Schedule, 'topic' | 'partition' | 'las
   readonly lastRun: (ScheduleTick & { readonly jobId: number }) | null
 }
 
+type FullJobSchedule = JobSchedule & { readonly job: ScheduledJob }
+
 /** Manages job schedules. A call without a tube fails with INVALID_ARGUMENT if several tubes use the schedule name. */
 export class JobSchedules {
   readonly #requests: JobRequests
@@ -68,10 +72,11 @@ export class JobSchedules {
     name: string,
     job: ScheduledJob,
     timing: Timing,
-    onNamesake?: (tube: string) => void
+    onNamesake?: (tube: string) => void,
+    condition?: Condition
   ): Promise<JobSchedule> {
     const { body: value, key: jobKey, flow, ...root } = job
-    const request = { ...root, ...flow, name, timing, value, jobKey }
+    const request = { ...root, ...flow, name, timing, value, jobKey, ...condition }
     const isNew = [job, ...flow?.descendants ?? []].some(hasOwnRetries)
     const { schedules, otherTube } = await this.#request(scheduleSet, 'Write', request, isNew && ownRetriesFeature)
     if (otherTube !== '') onNamesake?.(otherTube)
@@ -79,8 +84,8 @@ export class JobSchedules {
   }
 
   /** Deletes a schedule, and returns whether it existed. */
-  async delete (name: string, tube = ''): Promise<boolean> {
-    return wasFound(await this.#request(scheduleDelete, 'Delete', { name, tube }))
+  async delete (name: string, tube = '', condition?: Condition): Promise<boolean> {
+    return wasFound(await this.#request(scheduleDelete, 'Delete', { name, tube, ...condition }))
   }
 
   /** Lists the schedules of a tube, or of all tubes that the client may read, by name. */
@@ -93,36 +98,41 @@ export class JobSchedules {
     return partOf(await this.#request(scheduleList, 'Read', { ...query, tube }), describe)
   }
 
-  async find (name: string, tube = ''): Promise<JobSchedule & { readonly job: ScheduledJob } | undefined> {
-    const { schedules, template } = await this.#request(scheduleControl, 'Read', { name, tube, action: 'show' })
+  async find (name: string, tube = ''): Promise<FullJobSchedule | undefined> {
+    return (await this.read(name, tube))?.schedule
+  }
+
+  /** Like {@link find}, but also returns the version for a {@link Condition}. */
+  async read (name: string, tube: string): Promise<{ schedule: FullJobSchedule, version: string } | undefined> {
+    const { schedules, template, version } = await this.#request(scheduleControl, 'Read', { name, tube, action: 'show' })
     if (template === null) return undefined
     const { onChildFailure } = template
     const descendants = template.descendants.map(job => ({ ...jobOf(job), delayMs: job.delayMs, parent: job.parent }))
     const root = jobOf({ ...template, body: template.value!, key: template.jobKey })
-    return {
-      ...describe(schedules[0]!),
-      job: { ...root, ...onChildFailure && { flow: { descendants, onChildFailure } } }
-    }
+    const job = { ...root, ...onChildFailure && { flow: { descendants, onChildFailure } } }
+    return { schedule: { ...describe(schedules[0]!), job }, version }
   }
 
   /** Pauses or resumes a schedule, and returns whether it exists. */
-  async setPaused (name: string, isPaused: boolean, tube = ''): Promise<boolean> {
+  async setPaused (name: string, isPaused: boolean, tube = '', condition?: Condition): Promise<boolean> {
     return wasFound(
-      await this.#request(scheduleControl, 'Alter', { name, tube, action: isPaused ? 'pause' : 'resume' })
+      await this.#request(scheduleControl, 'Alter', { name, tube, action: isPaused ? 'pause' : 'resume', ...condition })
     )
   }
 
   /** Runs a schedule now. Returns the id of the new job, or undefined if there is no such schedule. */
-  async trigger (name: string, tube = ''): Promise<number | undefined> {
-    return (await this.#request(scheduleControl, 'Write', { name, tube, action: 'trigger' })).run || undefined
+  async trigger (name: string, tube = '', condition?: Condition): Promise<number | undefined> {
+    const request = { name, tube, action: 'trigger', ...condition }
+    return (await this.#request(scheduleControl, 'Write', request)).run || undefined
   }
 
   async #request<A extends ScheduleApi> (
     api: A,
     right: string,
-    fields: RequestToWrite<A> & { readonly tube: string },
-    newFeature?: string | false
+    fields: RequestToWrite<A> & Condition & { readonly tube: string },
+    feature?: string | false
   ): Promise<ResponseToRead<A>> {
+    const newFeature = feature || conditionFeature(fields)
     const { timeoutMs, username: user } = this.#cluster
     const tokens = retryTokens(timeoutMs)
     return await this.#requests.withLeader(async (connection, isRetry) => {

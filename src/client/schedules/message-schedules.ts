@@ -2,14 +2,18 @@
 import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
 import { bytesOrNull } from '../../base/buffers.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { scheduleExistsText } from '../../protocol/domain/refusal-texts.ts'
 import type { Timing } from '../../protocol/domain/schedules/timing.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { scheduleControl } from '../../protocol/apis/schedule-control.ts'
 import { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'
 import { scheduleList } from '../../protocol/apis/schedule-list.ts'
 import { scheduleSet } from '../../protocol/apis/schedule-set.ts'
 import type { Admission } from '../admission.ts'
 import type { RawMessage } from '../arguments.ts'
+import { requireNewBroker } from '../cluster/api-version.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import { retrying } from '../deadlines.ts'
@@ -19,6 +23,8 @@ import { retryTokens } from '../jobs/retry-tokens.ts'
 import { namedPartition } from '../producer/message-to-send.ts'
 import {
   allPages,
+  type Condition,
+  conditionFeature,
   type Part,
   partOf,
   type PartQuery,
@@ -30,6 +36,8 @@ import {
 } from './schedule-pages.ts'
 import type { Schedule, ScheduleName, ScheduleWithMessage } from './schedule.ts'
 
+type Place = { topic: string, partition: number, name: string } & Condition
+type Content = Pick<RequestToWrite<typeof scheduleSet>, 'key' | 'value' | 'headers'>
 type Right = 'Read' | 'Write'
 
 /** The number of partitions to which one call has requests in flight. */
@@ -45,25 +53,30 @@ export class MessageSchedules {
   }
 
   /** Creates or replaces a schedule. */
-  async set (name: string, message: RawMessage, timing: Timing): Promise<Schedule> {
+  async set (name: string, message: RawMessage, timing: Timing, condition: Condition = {}): Promise<Schedule> {
     return await this.#admission.run(async () => {
       const { topic, key = null, value, headers = {} } = message
       const named = namedPartition(message, 'key')
-      const partitions = await this.#partitions('Write', topic, named, true)
+      const partitions = await this.#partitions('Write', topic, named, condition.ifVersion === undefined)
+      // A leader knows only its own partition.
+      if (condition.ifVersion === '' && (await this.#control({ topic, name }, 'find')).length > 0) {
+        throw new BrokerError(ErrorCode.DUPLICATE_RESOURCE, scheduleExistsText)
+      }
       const partition = named ?? await this.#partitionOf(topic, name, partitions, bytesOrNull(key))
-      const { schedules } = await this.#request(scheduleSet, 'Write', {
-        topic,
-        partition,
-        name,
-        timing,
+      return await this.setIn({ topic, partition, name, ...condition }, timing, {
         key: bytesOrNull(key),
         value: bytesOrNull(value),
         headers: Object.entries(headers).flatMap(([key, values]) =>
           [values].flat().map(value => ({ key, value: bytesOrNull(value) }))
         )
       })
-      return describe(topic, partition, schedules[0]!)
     })
+  }
+
+  /** Like {@link set}, for a known partition and a message whose headers keep their order. */
+  async setIn (place: Place, timing: Timing, content: Content): Promise<Schedule> {
+    const { schedules } = await this.#request(scheduleSet, 'Write', { ...place, timing, ...content })
+    return describe(place.topic, place.partition, schedules[0]!)
   }
 
   /** A schedule stays where it is, or it would get a twin whenever its key or the number of partitions changes. */
@@ -84,23 +97,29 @@ export class MessageSchedules {
   }
 
   /** Deletes a schedule, and returns whether it existed. */
-  async delete (schedule: ScheduleName): Promise<boolean> {
-    return (await this.#inAll('Write', schedule, async place => await this.#request(scheduleDelete, 'Write', place)))
-      .length > 0
+  async delete (schedule: ScheduleName, condition?: Condition): Promise<boolean> {
+    const remove = async (place: Place) => await this.#request(scheduleDelete, 'Write', { ...place, ...condition })
+    return (await this.#inAll('Write', schedule, remove)).length > 0
   }
 
   /** Pauses or resumes a schedule, and returns whether it exists. */
-  async setPaused (schedule: ScheduleName, isPaused: boolean): Promise<boolean> {
-    return (await this.#control(schedule, isPaused ? 'pause' : 'resume')).length > 0
+  async setPaused (schedule: ScheduleName, isPaused: boolean, condition?: Condition): Promise<boolean> {
+    return (await this.#control(schedule, isPaused ? 'pause' : 'resume', condition)).length > 0
   }
 
   /** Runs a schedule now in each partition that has it, and returns where the resulting messages are stored. */
-  async trigger (schedule: ScheduleName): Promise<Array<{ partition: number, offset: number }>> {
-    return (await this.#control(schedule, 'trigger')).map(({ partition, run }) => ({ partition, offset: run }))
+  async trigger (schedule: ScheduleName, condition?: Condition): Promise<Array<{ partition: number, offset: number }>> {
+    const runs = await this.#control(schedule, 'trigger', condition)
+    return runs.map(({ partition, run }) => ({ partition, offset: run }))
   }
 
   /** @throws RingMQError  INVALID_ARGUMENT if several partitions have the schedule, and none is given */
   async find (schedule: ScheduleName): Promise<ScheduleWithMessage | undefined> {
+    return (await this.read(schedule))?.schedule
+  }
+
+  /** Like {@link find}, but also returns the version for a {@link Condition}. */
+  async read (schedule: ScheduleName): Promise<{ schedule: ScheduleWithMessage, version: string } | undefined> {
     const [found, other] = await this.#control(schedule, 'show')
     if (found === undefined) return undefined
     if (other !== undefined) {
@@ -108,12 +127,13 @@ export class MessageSchedules {
       throw new RingMQError('INVALID_ARGUMENT', `${both} have a schedule ${schedule.name}: name the partition`)
     }
     const { key, value, headers } = found.template!
-    return {
-      ...describe(schedule.topic, found.partition, found.schedules[0]!),
+    const content = {
       key: key && Buffer.from(key),
       value: value && Buffer.from(value),
       headers: headers.map(({ key, value }) => ({ key, value: value && Buffer.from(value) }))
     }
+    const described = describe(schedule.topic, found.partition, found.schedules[0]!)
+    return { schedule: { ...described, ...content }, version: found.version }
   }
 
   /** Lists the schedules of a topic, or of all topics that the client may read, by topic, partition and name. */
@@ -149,13 +169,14 @@ export class MessageSchedules {
 
   async #control (
     schedule: ScheduleName,
-    action: string
+    action: string,
+    condition?: Condition
   ): Promise<Array<ResponseToRead<typeof scheduleControl> & { partition: number }>> {
     const right = action === 'show' ? 'Read' : 'Write'
     return await this.#inAll(
       right,
       schedule,
-      async place => await this.#request(scheduleControl, right, { ...place, action })
+      async place => await this.#request(scheduleControl, right, { ...place, ...condition, action })
     )
   }
 
@@ -163,7 +184,7 @@ export class MessageSchedules {
   async #inAll<Page extends SchedulePage> (
     right: Right,
     { topic, name, partition }: ScheduleName,
-    ask: (place: { topic: string, partition: number, name: string }) => Promise<Page>
+    ask: (place: Place) => Promise<Page>
   ): Promise<Array<Page & { partition: number }>> {
     return await this.#admission.run(async () =>
       await askEach(
@@ -190,12 +211,14 @@ export class MessageSchedules {
   async #request<A extends ScheduleApi> (
     api: A,
     right: Right,
-    request: RequestToWrite<A> & { readonly topic: string, readonly partition: number }
+    request: RequestToWrite<A> & Condition & { readonly topic: string, readonly partition: number }
   ): Promise<ResponseToRead<A>> {
     const { timeoutMs, username } = this.#router.cluster
     const tokens = retryTokens(timeoutMs)
+    const newFeature = conditionFeature(request)
     let attempts = 0
     return await this.#router.requestLeader(request.topic, request.partition, true, async connection => {
+      if (newFeature) requireNewBroker(await connection.request(apiVersions, 3, ownSoftware), newFeature)
       const response = await requestExtension(
         connection,
         api,

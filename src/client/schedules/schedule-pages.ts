@@ -12,6 +12,16 @@ export type ScheduleApi = typeof scheduleSet | typeof scheduleDelete | typeof sc
 export type SchedulePage = Omit<ResponseToRead<typeof scheduleList>, 'total'>
 export type ScheduleEntry = SchedulePage['schedules'][number]
 
+/** Makes a change depend on what the client has read. A broker of 0.7.0 would ignore it, so it must not get one. */
+export interface Condition {
+  /** The version that the schedule must have, or '' if it must not exist. */
+  readonly ifVersion?: string | null | undefined
+  readonly keepsOwner?: boolean | undefined
+}
+
+export const conditionFeature = ({ ifVersion }: Condition): string | false =>
+  typeof ifVersion === 'string' && 'conditional changes of schedules'
+
 /** Whether the schedule named in a request existed, either now or at an earlier attempt of the same request. */
 export const wasFound = ({ schedules, isRepeated }: SchedulePage): boolean => schedules.length > 0 || isRepeated
 

@@ -43,7 +43,7 @@ const statuses: ReadonlyArray<readonly [codes: RegExp, status: Status]> = [
   [/^UNKNOWN_TOPIC_|_NOT_FOUND$|^BROKER_ID_NOT_REGISTERED$/, 404],
   [/_TOO_LARGE$/, 413],
   [/^(THROTTLING_QUOTA_EXCEEDED|TOO_MANY_WAITING)$/, 429],
-  [/^INVALID_RECORD_STATE$/, 409],
+  [/^INVALID_(RECORD_STATE|UPDATE_VERSION)$/, 409],
   [/^(INVALID_|UNACCEPTABLE_|UNSUPPORTED_SASL_|OFFSET_OUT_OF_RANGE$)/, 400],
   [/^(PREFERRED_LEADER_NOT_AVAILABLE|REBALANCE_IN_PROGRESS)$/, 409],
   [/^(OUTCOME_UNKNOWN|CLOSED|TIMEOUT)$/, 503],
@@ -81,7 +81,8 @@ export function problemOf (error: unknown, { right, path = '' }: { right?: strin
     title: titles[status],
     status,
     detail: message + hint,
-    code,
+    // A broker has found what `requireSeen` looks for, but atomically with the change.
+    code: code === 'INVALID_UPDATE_VERSION' ? 'CHANGED' : code,
     canRetry: isQueueFull || ((canRetry || isMemoryRefusal(error)) && status >= 429),
     missingRight
   }

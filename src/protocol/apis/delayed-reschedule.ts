@@ -3,8 +3,8 @@
  * already ended.
  */
 import { defineApi } from '../api.ts'
-import { array, int32, int64, string } from '../schema.ts'
-import { messagesResponse, topicName } from '../pending-message.ts'
+import { array, int32, int64 } from '../schema.ts'
+import { messagesResponse, pendingName, topicName } from '../pending-message.ts'
 
 export const delayedReschedule = defineApi({
   key: 10029,
@@ -17,8 +17,7 @@ export const delayedReschedule = defineApi({
       partitions: array({
         index: int32(),
         messages: array({
-          offset: int64().or(-1),
-          ownId: string().nullable().or(null),
+          ...pendingName,
           /** The new due time in milliseconds since 1970. */
           dueMs: int64()
         })

@@ -13,6 +13,7 @@ import {
   keyRateLimits,
   orNull,
   ownRetries,
+  pauseKinds,
   reservedJob,
   retryToken,
   tubeHolds,
@@ -294,7 +295,11 @@ export const jobTubes = defineApi({
     /** Lists the named tube even if only its totals are left. */
     withEmptied: bool().tagged(4),
     /** A fairness key whose jobs in the named tube are counted too. */
-    key: string().tagged(5)
+    key: string().tagged(5),
+    /** If not 0, `kick` leaves out the jobs that were buried after this time, in ms since 1970. */
+    buriedUntilMs: int64().tagged(6),
+    /** The pause that the tube must have, or else `pauseMs` fails with INVALID_UPDATE_VERSION. */
+    ifPause: oneOf([undefined, ...pauseKinds], orNull).tagged(7)
   },
   response: {
     ...jobsError,
@@ -401,7 +406,9 @@ export const jobLimits = defineApi({
     retry: retryToken.tagged(1),
     /** If not empty, only the limits with these names change. */
     only: array(string()).or([]).tagged(2),
-    ...keyRateLimits
+    ...keyRateLimits,
+    /** The limits that the tube must have, or else the request fails with INVALID_UPDATE_VERSION. */
+    ifLimits: struct({ ...tubeLimits, ...keyRateLimits }).nullable().tagged(6)
   },
   response: jobsError
 })
@@ -440,7 +447,12 @@ export const jobCancel = defineApi({
   name: 'jobCancel',
   versions: [0, 0],
   flexibleSince: 0,
-  request: { id: int64(), retry: retryToken.tagged(0) },
+  request: {
+    id: int64(),
+    retry: retryToken.tagged(0),
+    /** The state that an unfinished job must have, or else the request fails with INVALID_UPDATE_VERSION. */
+    from: oneOf([undefined, ...jobStates], { ...orNull, first: -1 }).tagged(1)
+  },
   response: {
     ...jobsError,
     /** A job that the client may not see is `unknown`. `finished` means that it had ended before. */

@@ -1,7 +1,7 @@
 /** Deletes a schedule and returns it, if it existed. Jobs and messages that the schedule has created remain. */
 import { defineApi } from '../api.ts'
 import { retryToken } from '../jobs.ts'
-import { schedulePlace, schedulesResponse } from '../schedules.ts'
+import { ifVersion, schedulePlace, schedulesResponse } from '../schedules.ts'
 import { string } from '../schema.ts'
 
 export const scheduleDelete = defineApi({
@@ -14,7 +14,8 @@ export const scheduleDelete = defineApi({
     name: string(),
     /** The tube of a job schedule. It may be empty if only one tube has a schedule with this name. */
     tube: string().or(''),
-    retry: retryToken.or(null).tagged(0)
+    retry: retryToken.or(null).tagged(0),
+    ifVersion
   },
   response: schedulesResponse
 })

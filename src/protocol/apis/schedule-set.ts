@@ -6,8 +6,8 @@
  */
 import { defineApi } from '../api.ts'
 import { retryToken } from '../jobs.ts'
-import { schedulePlace, schedulesResponse, scheduleTemplate, scheduleTiming } from '../schedules.ts'
-import { string } from '../schema.ts'
+import { ifVersion, schedulePlace, schedulesResponse, scheduleTemplate, scheduleTiming } from '../schedules.ts'
+import { bool, string } from '../schema.ts'
 
 export const scheduleSet = defineApi({
   key: 10034,
@@ -20,7 +20,10 @@ export const scheduleSet = defineApi({
     name: string(),
     timing: scheduleTiming,
     ...scheduleTemplate(1),
-    retry: retryToken.or(null).tagged(0)
+    retry: retryToken.or(null).tagged(0),
+    ifVersion,
+    /** With `ifVersion`, keeps the owner, unless a client that is subject to ACLs changes the message or job. */
+    keepsOwner: bool().tagged(2)
   },
   response: schedulesResponse
 })

@@ -109,4 +109,5 @@ export const otherValueText = (tube: string, idempotencyKey: string): string =>
 
 /** Explains the refusal of something that 0.7.0 cannot do. */
 export const needsUpgradeText = (what: string): string => `upgrade all brokers to use ${what}`
+export const scheduleExistsText = 'a schedule with this name exists; edit that one, or choose another name'
 export const ownRetriesFeature = "a job's own retries and backOff"

@@ -78,6 +78,12 @@ export class JobResponses {
     reject(request, errorCode, out, errorMessage)
   }
 
+  /** Rejects a request whose condition does not hold. A newer leader may know better, so leadership is confirmed. */
+  changed (request: JobRequest, subject: string, out: Outbox): void {
+    const text = `${subject} changed since the client has looked`
+    this.confirm(out, () => this.reject(request, ErrorCode.INVALID_UPDATE_VERSION, out, text))
+  }
+
   /** Rejects all open requests after the loss of leadership. */
   stop (out: Outbox): void {
     // A put or kick may have taken effect and is unsafe to repeat, so its error must not cause an automatic retry.

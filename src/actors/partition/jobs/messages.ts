@@ -31,6 +31,7 @@ import { isTubeName, jobBounds } from '../../../protocol/domain/job-bounds.ts'
 import { type FieldName, keyBytesMax } from '../../../protocol/domain/job-fields.ts'
 import { problemOfJobs } from '../../../protocol/domain/job-options.ts'
 import { type CountsOfKey, keyCountNames, recordStates } from '../../../protocol/domain/record-states.ts'
+import { pauseKinds } from '../../../protocol/jobs.ts'
 import { type Declared, fallibleReply, type ReplyRow, request } from '../../../replication/replica/declared.ts'
 import type { Message, Outbox, Reply, ReplyTo } from '../../../runtime/actor.ts'
 
@@ -525,7 +526,13 @@ export const jobRequests = {
     caller
   }),
   /** Cancels an unfinished job in any state. The rest of its flow is affected as if the job were deleted. */
-  'cancel-job': jobRequest(jobCancelled, 'by-leader', 'repeatable', { id: isCount, retry, caller }),
+  'cancel-job': jobRequest(jobCancelled, 'by-leader', 'repeatable', {
+    id: isCount,
+    /** The state that the job must have. Other brokers never send it. */
+    from: optional(isState),
+    retry,
+    caller
+  }),
   /** Extends a reservation by restarting the job's time to run (TTR). */
   'extend-job': jobRequest(jobDone, 'by-leader', 'repeatable', {
     id: isCount,
@@ -552,6 +559,8 @@ export const jobRequests = {
   'kick-jobs': jobRequest(jobsKicked, Operation.Alter, 'once', {
     /** If set, only buried jobs are made ready, never delayed ones. Requests from other brokers never set it. */
     buriedOnly: optional(isBoolean),
+    /** Leaves out the jobs that were buried after this date. Other brokers never send it. */
+    buriedUntilMs: optional(isAmount),
     tube: isTube,
     limit: isCount
   }),
@@ -620,6 +629,8 @@ export const jobRequests = {
     limits: isTubeLimits,
     /** The names of the limits that change. By default, all do. */
     only: optional(listOf(isText, listMax)),
+    /** The limits that the tube must have. Other brokers never send it. */
+    ifLimits: optional(isTubeLimits),
     retry
   }),
   /** Stops handing out the tube's jobs for `pauseMs`. `isDone` is false in the response if the tube is unknown. */
@@ -628,6 +639,8 @@ export const jobRequests = {
     pauseMs: isAmount,
     /** Set to pause the tube until a later request resumes it. The tube then need not exist. */
     isEndless: optional(isBoolean),
+    /** The pause that the tube must have. Other brokers never send it. */
+    ifPause: optional(oneOf(...pauseKinds)),
     retry
   }),
   /** Lists one tube, or up to `limit` tubes if `tube` is ''. */

@@ -242,9 +242,13 @@ export class Queries {
   /** Performs the requested action on an unlocked message. Responds once the change has reached the store. */
   #change (open: Open, index: number, slot: number, store: PendingStore, out: Outbox): void {
     const { action, messages } = open.request
-    const { ownId, dueMs = 0 } = messages[index]!
+    const { ownId, dueMs = 0, ifDueMs } = messages[index]!
     const { slots } = store
     const time = this.#time
+    // A retried reschedule finds the due time that it has set itself.
+    if (ifDueMs && ![ifDueMs, dueMs].includes(time.shownDueOf(slots, slot))) {
+      return this.#respondWith(open, index, slot, store, ErrorCode.INVALID_UPDATE_VERSION, out)
+    }
     if (action === 'reschedule' && dueMs > time.wallMs + this.#limits().delayMsMax) {
       return this.#respondWith(open, index, slot, store, ErrorCode.POLICY_VIOLATION, out)
     }

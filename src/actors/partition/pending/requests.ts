@@ -29,8 +29,8 @@ export interface PendingName {
 export interface PendingCommand extends Request<PendingReply> {
   readonly kind: 'pending-command'
   readonly action: 'query' | 'cancel' | 'reschedule' | 'release' | 'commit' | 'roll-back'
-  /** `dueMs` is in milliseconds since 1970, and applies only to `reschedule`. */
-  readonly messages: ReadonlyArray<PendingName & { readonly dueMs?: number }>
+  /** `dueMs` is in milliseconds since 1970, and applies only to `reschedule`. See the APIs for `ifDueMs`. */
+  readonly messages: ReadonlyArray<PendingName & { readonly dueMs?: number, readonly ifDueMs?: number }>
   /** Whether a query also returns keys, values and headers. */
   readonly withContent?: boolean
 }

@@ -1,11 +1,13 @@
 /** The routes for delayed messages, and for half messages, which wait for an external transaction to commit. */
 import { systemClock } from '../../../base/clock.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
+import type { KnownTopic } from '../../../client/cluster/topic-router.ts'
+import { keyProblem } from '../../../client/delayed/delay-conditions.ts'
 import { splitContent } from '../../../client/delayed/delayed-content.ts'
 import { listDelayed, type PartitionTotals, partitionTotals } from '../../../client/delayed/delayed-list.ts'
 import type { DelayedMessage, NamedDelay } from '../../../client/delayed/delayed-message.ts'
 import { missText, timelineOf } from '../../../client/delayed/delayed-timeline.ts'
-import { parseMessageId } from '../../../client/delayed/message-id.ts'
+import { type MessagePlace, parseMessageId } from '../../../client/delayed/message-id.ts'
 import { ignoreDenial } from '../../../client/errors/broker-error.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { listHalves } from '../../../client/half/half-list.ts'
@@ -17,12 +19,15 @@ import { conflict, invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import type { InputOf } from '../schemas/endpoint.ts'
 import * as schemas from '../schemas/pending.ts'
+import { requireSeen } from '../seen.ts'
 import { allTotals, userTopic } from '../survey/pending.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { Survey } from '../survey/survey.ts'
 
 /** The most bytes that a page reads to show keys and values. */
 const listedBytesMax = 8 * 2 ** 20
+/** A caller whose clock is a little behind may mean "now". An earlier time is a mistake. */
+const pastMsMax = 60_000
 
 export const delayedRoutes = [
   route(schemas.countDelayed, async (context, { query }) => {
@@ -34,7 +39,10 @@ export const delayedRoutes = [
   }),
 
   route(schemas.listDelayed, async (context, { params, query }) => {
-    const { since = 0, until = -1, limit, cursor } = query
+    const { since = 0, until = -1, limit, cursor, name } = query
+    if (name !== undefined && (query.since ?? query.until ?? cursor) !== undefined) {
+      throw invalid('name cannot be combined with since, until or cursor')
+    }
     const { router } = context.dependencies
     const topic = await router.find((await userTopic(context, params.topic)).name, false)
     const after = cursor === undefined
@@ -44,7 +52,9 @@ export const delayedRoutes = [
     const last = after && { partition: after[1]!, offset: after[2]! }
     const keyOf = ({ due, id }: DelayedMessage): string => `${due!.getTime()} ${id!.split('-').slice(1).join(' ')}`
     const [{ items, cursor: next }, totals] = await Promise.all([
-      takePage(listDelayed(router, topic, range, last), keyOf, limit),
+      name === undefined
+        ? takePage(listDelayed(router, topic, range, last), keyOf, limit)
+        : namesakes(context, topic, name),
       partitionTotals(router, topic)
     ])
     const shown = query.content
@@ -56,7 +66,7 @@ export const delayedRoutes = [
   route(schemas.getDelayed, async (context, { params, query }) => {
     await messageMemory.reserve(context, unpackedBytesMax)
     const [message, content] = splitContent(
-      await context.client.delayedProducer().queryNamed(await nameIn(context, params))
+      await context.dependencies.delayed.messages.request('read', await nameIn(context, params))
     )
     const history = await timelineOf(context.cluster, message, systemClock.wallMs())
     if (message.unsearched !== undefined) throw notFound(`${shown(params.id)} was not found: ${missText(message)}`)
@@ -70,25 +80,36 @@ export const delayedRoutes = [
     }
   }),
 
-  route(schemas.cancelDelayed, async (context, { params }) => {
-    return changed(
-      await context.client.delayedProducer().cancelNamed(await nameIn(context, params)),
-      'cancelled'
-    )
-  }),
+  route(schemas.cancelDelayed, async (context, input) => await change(context, input, 'cancel')),
 
-  route(schemas.releaseDelayed, async (context, { params }) => {
-    return changed(await context.client.delayedProducer().releaseNamed(await nameIn(context, params)), 'waiting')
-  }),
+  route(schemas.releaseDelayed, async (context, input) => await change(context, input, 'release')),
 
-  route(schemas.rescheduleDelayed, async (context, { params, body }) => {
-    const atMs = 'at' in body ? body.at : systemClock.wallMs() + body.delay
-    return changed(
-      await context.client.delayedProducer().rescheduleNamed(await nameIn(context, params), atMs),
-      'waiting'
-    )
+  route(schemas.rescheduleDelayed, async (context, { body, ...input }) => {
+    const nowMs = systemClock.wallMs()
+    const atMs = 'at' in body ? body.at : Math.round(nowMs + body.delay)
+    if (atMs < nowMs - pastMsMax) {
+      const time = new Date(atMs).toISOString()
+      throw invalid(`body.at: ${time} is in the past; choose a later time, or a delay of 0 to deliver the message now`)
+    }
+    return await change(context, input, 'reschedule', atMs)
   })
 ]
+
+async function change (
+  context: RouteContext,
+  { params, query: { seen } }: Pick<InputOf<typeof schemas.cancelDelayed>, 'params' | 'query'>,
+  action: 'cancel' | 'release' | 'reschedule',
+  atMs?: number
+): Promise<schemas.DelayedMessage> {
+  const { messages } = context.dependencies.delayed
+  const name = await nameIn(context, params)
+  if (seen !== undefined && 'delayName' in name) throw invalid('seen needs an id, because messages can share a name')
+  const dueMs = seen && (await messages.request('query', name)).due?.getTime()
+  // The response to the change says how a message has ended.
+  if (dueMs !== undefined) await requireSeen(seen, () => ({ dueMs }))
+  const message = await messages.request(action, { ...name, ifDueMs: dueMs }, atMs)
+  return changed(message, action === 'cancel' ? 'cancelled' : 'waiting')
+}
 
 export const halfRoutes = [
   route(
@@ -112,15 +133,20 @@ export const halfRoutes = [
 async function nameIn (
   context: RouteContext,
   { topic, id }: { readonly topic: string, readonly id: string }
-): Promise<string | NamedDelay> {
+): Promise<MessagePlace | NamedDelay> {
   const found = await userTopic(context, topic)
-  if (id.startsWith('name:')) return { topic, delayName: id.slice('name:'.length) }
+  if (id.startsWith('name:')) {
+    const name = { topic, delayName: id.slice('name:'.length) }
+    const problem = keyProblem('delayName', name.delayName)
+    if (problem !== undefined) throw problem
+    return name
+  }
   const place = parseMessageId(id)
   if (place === undefined) throw invalid('path.id: expected an id such as 4f1c22ab-0-17, or name:NAME')
   if (!found.id.startsWith(place.topicPrefix)) {
     throw notFound(`message ${id} belongs to another topic, or to a deleted one`)
   }
-  return id
+  return place
 }
 
 const show = ({ id, ownId, due, foundIn, ...message }: DelayedMessage): schemas.DelayedMessage => ({
@@ -130,6 +156,13 @@ const show = ({ id, ownId, due, foundIn, ...message }: DelayedMessage): schemas.
   ...foundIn && { foundIn: [...foundIn] },
   dueMs: due?.getTime() ?? null
 })
+
+async function namesakes ({ dependencies: { delayed: { messages } } }: RouteContext, known: KnownTopic, delayName: string) {
+  const { topic, found, unsearched, failure } = await messages.search.find(known, delayName)
+  if (unsearched.length > 0) throw failure
+  const all = await Promise.all(found.map(partition => messages.requestIn(topic, partition, 'query', { delayName })))
+  return { items: all.filter(({ due }) => due !== null), cursor: null }
+}
 
 async function withContents (
   context: RouteContext,

@@ -3,9 +3,10 @@ import { keyRateProblem } from '../../../protocol/domain/key-rate.ts'
 import { jobsTopic } from '../../../protocol/domain/internal-topics.ts'
 import { endlessPauseMs, jobBounds, jobDefaults } from '../../../protocol/domain/job-bounds.ts'
 import { recordCounts } from '../../../protocol/domain/record-states.ts'
+import { systemClock } from '../../../base/clock.ts'
 import { cryptoRandom, uint53 } from '../../../base/prng.ts'
 import { shown } from '../../../client/errors/error.ts'
-import type { ClaimedJob, SearchStep, SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'
+import type { ClaimedJob, JobState, SearchStep, SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'
 import { searchSteps } from '../../../client/jobs/search-steps.ts'
 import {
   countIn,
@@ -15,6 +16,7 @@ import {
   recordOfClaimed,
   recordOfSeen,
   shownCounts,
+  stateOfStatus,
   statesOf
 } from '../../../jobs/broker/shown-jobs.ts'
 import type { RawJobRecord } from '../../../jobs/job-record.ts'
@@ -26,6 +28,7 @@ import { cursorOf, keyIn, pageOf } from '../paging.ts'
 import { invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/jobs.ts'
+import { changedMeanwhile, requireSeen } from '../seen.ts'
 import { jobFindings, tubeFindings } from '../survey/job-findings.ts'
 import { cancelJob, changeJob, explainUnchanged, hasQueue, requireJob, unknownJob } from '../survey/jobs.ts'
 import { explainDenial } from '../survey/rights.ts'
@@ -94,7 +97,12 @@ export const jobRoutes = [
     await explainDenial(context, 'Read', 'tube', tube)
     if (!await hasQueue(context)) return { items: [], cursor: null, incomplete: [] }
     await messageMemory.reserve(context, unpackedBytesMax)
-    return await pageOfJobs(context, tube, { ...query, states: statesOf(query.state) }, matchesMax)
+    const states = statesOf(query.state)
+    const page = await pageOfJobs(context, tube, { ...query, states }, matchesMax)
+    const found = query.id === undefined || query.cursor !== undefined ? undefined : await context.jobs.find(query.id)
+    const named = (found ? [showJob(found, query)] : [])
+      .filter(job => job.tube === tube && states.includes(job.state) && job.key === (query.key ?? job.key))
+    return { ...page, items: [...named, ...page.items.filter(({ id }) => id !== query.id)] }
   }),
 
   route(schemas.putJob, async ({ jobs }, { params: { tube }, query, headers, body }) => {
@@ -127,33 +135,42 @@ export const jobRoutes = [
     }
   }),
 
-  route(schemas.kickJobs, async (context, { params: { tube }, body: { limit = Infinity, dryRun } }) => {
+  route(schemas.kickJobs, async (context, { params: { tube }, body: { limit = Infinity, buriedUntil, dryRun } }) => {
+    if (dryRun && buriedUntil !== undefined) throw invalid('a dry run cannot count by buriedUntil; leave it out')
     await explainDenial(context, 'Alter', 'tube', tube)
     const count = Math.min(limit, (await requireTube(context, tube)).buried)
-    if (dryRun || count === 0) return { executed: !dryRun, count }
-    return { executed: true, count: (await context.jobs.kick(tube, count)).kicked }
+    const atMs = Math.ceil(systemClock.wallMs())
+    if (dryRun || count === 0) return { executed: !dryRun, count, atMs }
+    return { executed: true, count: (await context.jobs.kick(tube, count, buriedUntil)).kicked, atMs }
   }),
 
-  route(schemas.pauseTube, async (context, { params: { tube }, query: { force }, body: { duration } }) => {
+  route(schemas.pauseTube, async (context, { params: { tube }, query: { force, seen }, body: { duration } }) => {
     if (force && duration !== undefined) throw invalid('force cannot be combined with a duration')
     await explainDenial(context, 'Alter', 'tube', tube)
+    const pause = await seenPause(context, tube, seen)
+    if (duration === 0 && pause === 'none') {
+      throw invalid('body.duration: 0 would not pause the tube; give a time such as 10m, or none to pause until it is resumed')
+    }
     const isKnown = force || await isKnownTube(context.jobs, tube)
-    if (!isKnown || !await context.jobs.pause(tube, duration ?? Infinity)) {
+    if (!isKnown || !await context.jobs.pause(tube, duration ?? Infinity, pause)) {
       throw unknownTube(tube, '; to pause it ahead of its first job, use ?force=true without a duration')
     }
   }),
 
-  route(schemas.resumeTube, async ({ jobs }, { params: { tube } }) => {
-    if (!await jobs.pause(tube, 0)) throw unknownTube(tube)
+  route(schemas.resumeTube, async (context, { params: { tube }, query }) => {
+    const pause = await seenPause(context, tube, query.seen)
+    if (!await context.jobs.pause(tube, 0, pause)) throw unknownTube(tube)
   }),
 
-  route(schemas.setLimits, async ({ jobs }, { params: { tube }, body: { per, keyPer, ...limits } }) => {
+  route(schemas.setLimits, async (context, { params: { tube }, query: { seen }, body: { per, keyPer, ...limits } }) => {
     const periods = { perMs: limits.rate === 0 ? 0 : per, keyPerMs: limits.keyRate ? keyPer : 0 }
     const problem = keyRateProblem({ ...limits, ...periods })
     if (problem !== undefined) throw invalid(problem)
     // A script that does not know key rates must not remove one when it sets other limits.
     const { keyRate = Object.values(limits).some(Boolean) ? -1 : 0 } = limits
-    await jobs.setLimits(tube, { ...limits, ...periods, keyRate })
+    const before = seen && await findTube(context, tube)
+    await requireSeen(seen, () => ({ limits: before?.limits }))
+    await context.jobs.setLimits(tube, { ...limits, ...periods, keyRate, ifLimits: seen && (before?.limits ?? {}) })
   }),
 
   route(schemas.getJob, async (context, { params, query }) => {
@@ -169,10 +186,14 @@ export const jobRoutes = [
     return attachment(body, 'application/octet-stream', `job-${id}.bin`)
   }),
 
-  route(schemas.changeJobs, async (context, { body: { action, ids: given, state: from } }) => {
+  route(schemas.changeJobs, async (context, { body: { action, ids: given, state, states } }) => {
     const ids = [...new Set(given)]
+    if (states !== undefined && (states.length !== given.length || ids.length < given.length || state !== undefined)) {
+      throw invalid('states needs one state for each of the ids, which must differ, and cannot be combined with state')
+    }
     if (!await hasQueue(context)) throw unknownJob(ids[0]!)
-    const changes = ids.map(id => ({ id, token: 0, to: actions[action].to, from }))
+    const from = states && await seenStates(context, ids, states)
+    const changes = ids.map((id, index) => ({ id, token: 0, to: actions[action].to, from: from?.[index] ?? state }))
     const results = await context.jobs.finish(changes)
     const unchanged = ids.filter((_, index) => !results[index]!.isDone)
     if (unchanged.length === ids.length) await explainUnchanged(context, changes[0]!)
@@ -190,13 +211,16 @@ export const jobRoutes = [
     }
     if (holdKey && (action !== 'release' || delay === 0)) throw invalid('holdKey needs release, and a ?delay=')
     if (action === 'cancel' && token !== 0) throw invalid('cancel takes no ?token=; a worker uses delete')
-    if (action === 'cancel') return await cancelJob(context, id)
-    if (action === 'delete' && token === 0 && await context.jobs.forget(id)) return
+    const job = query.seen && await requireJob(context, id)
+    await requireSeen(query.seen, () => ({ state: recordOfSeen(job!).state }))
+    const from = job?.state
+    if (action === 'cancel') return await cancelJob(context, id, from)
+    if (action === 'delete' && token === 0 && from === undefined && await context.jobs.forget(id)) return
     const { to, needsToken } = actions[action]
     if (needsToken && token === 0) throw invalid(`${action} needs ?token=, from the response to reserve`)
     // With `stream: true`, the decoder drops a last character that the size limit has cut in half.
     const stack = error && new TextDecoder().decode(body.subarray(0, jobBounds.stackBytesMax), { stream: true })
-    await changeJob(context, { id, token, to, delayMs: delay, holdKey, priority, error, stack })
+    await changeJob(context, { id, token, to, from, delayMs: delay, holdKey, priority, error, stack })
   }),
 
   ...idempotencyKeyRoutes,
@@ -213,6 +237,25 @@ async function pageOfJobs (context: RouteContext, tube: string, query: SearchSte
 
 const findTube = async (context: RouteContext, name: string, withEmptied = false): Promise<TubeCounts | undefined> =>
   await hasQueue(context) ? (await context.jobs.tubes(name, withEmptied))[0] : undefined
+
+const pauseOf = (leftMs = 0): schemas.Tube['pause'] =>
+  leftMs === endlessPauseMs ? 'endless' : leftMs > 0 ? 'timed' : 'none'
+
+/** Like the next function, it returns what it has checked, so that the leader can check it again with the change. */
+async function seenPause (context: RouteContext, name: string, seen: Record<string, unknown> | undefined) {
+  if (seen === undefined) return undefined
+  const pause = pauseOf((await findTube(context, name))?.pauseLeftMs)
+  await requireSeen(seen, () => ({ pause }))
+  return pause
+}
+
+async function seenStates (context: RouteContext, ids: readonly number[], seen: readonly string[]) {
+  const jobs = await context.jobs.statuses(ids)
+  const [first, ...others] = jobs.filter((job, index) => stateOfStatus(job) !== seen[index])
+  if (first === undefined) return jobs.map(({ state }) => state as JobState)
+  const more = others.length === 0 ? '' : `, and ${others.length} more of the jobs changed too`
+  throw changedMeanwhile(`job ${first.id} is ${first.state === 'unknown' ? 'gone' : stateOfStatus(first)} now${more}`)
+}
 
 const unknownTube = (name: string, advice = ''): Error =>
   notFound(`tube ${shown(name)} has no jobs and no workers${advice}`)
@@ -231,6 +274,7 @@ function showTube (tube: TubeCounts, sample: Samples): schemas.Tube {
     ...facts,
     ...shownCounts(recordCounts(tube)),
     isPauseEndless,
+    pause: pauseOf(tube.pauseLeftMs),
     heldBy: tube.heldBy ?? null,
     inRate,
     outRate,

@@ -1,15 +1,17 @@
 /** The routes for the schedules of topics and tubes. */
+import { bytesOrNull } from '../../../base/buffers.ts'
 import { systemClock } from '../../../base/clock.ts'
 import { jobsTopic } from '../../../protocol/domain/internal-topics.ts'
-import { fieldsFrom, typedOptions } from '../../../protocol/domain/job-fields.ts'
+import { jobDefaults } from '../../../protocol/domain/job-bounds.ts'
+import { fieldsFrom, givenFields, typedOptions } from '../../../protocol/domain/job-fields.ts'
 import { exactDuration } from '../../../base/text/units.ts'
 import { Timetable } from '../../../protocol/domain/schedules/timetable.ts'
-import { catchesUpAfterPause, timingProblem } from '../../../protocol/domain/schedules/timing.ts'
+import { catchesUpAfterPause, type Timing, timingProblem } from '../../../protocol/domain/schedules/timing.ts'
 import { shown } from '../../../client/errors/error.ts'
-import { timingOf } from '../../../client/schedule-timing.ts'
+import { type JobScheduleTiming, timingOf } from '../../../client/schedule-timing.ts'
 import type { JobSchedule, ScheduledChild } from '../../../client/schedules/job-schedules.ts'
-import { tickOf } from '../../../client/schedules/schedule-pages.ts'
-import type { Schedule, ScheduleTick } from '../../../client/schedules/schedule.ts'
+import { type Condition, tickOf } from '../../../client/schedules/schedule-pages.ts'
+import type { Schedule, ScheduleName, ScheduleTick } from '../../../client/schedules/schedule.ts'
 import { childTrees, scheduledFlow } from '../../../client/schedules/scheduled-flow.ts'
 import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
@@ -19,7 +21,9 @@ import type { PageQuery } from '../paging.ts'
 import { payloadsFor } from '../payloads.ts'
 import { invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
+import type { BytesIn } from '../schemas/common.ts'
 import * as schemas from '../schemas/schedules.ts'
+import { changedMeanwhile } from '../seen.ts'
 import { hasQueue } from '../survey/jobs.ts'
 import { userTopic } from '../survey/pending.ts'
 import { explainDenial } from '../survey/rights.ts'
@@ -53,36 +57,54 @@ export const scheduleRoutes = [
     return await pageOfSchedules(survey, await topicSources(survey, [await userTopic(context, params.topic)]), query)
   }),
 
-  route(schemas.setTopicSchedule, async (context, { params: { topic, name }, body }) => {
+  route(schemas.setTopicSchedule, async (context, { params: { topic, name }, query, body }) => {
     const { key: givenKey = null, value, headers, partition, ...timing } = body
     const { bytes: key } = await payloadsFor(context, topic)(givenKey, 'key')
     const message = { topic, partition, key, value: bytesFrom(value), headers: headersFrom(headers) }
-    return show(await context.client.delayedProducer().setSchedule(name, message, timing))
+    const { schedules } = context.dependencies.delayed
+    return show(await schedules.set(name, message, timingOf(timing, 'messages'), conditionOf(query)))
+  }),
+
+  route(schemas.editTopicSchedule, async (context, { params, query, body: { key, value, headers, ...timing } }) => {
+    await messageMemory.reserve(context, unpackedBytesMax)
+    const { schedules } = context.dependencies.delayed
+    const found = await inTopic(params, query, schedule => schedules.read(schedule))
+    const { schedule: stored } = found
+    const raw = (given: BytesIn | null) => bytesOrNull(bytesFrom(given))
+    const content = {
+      key: key === undefined ? stored.key : raw(key),
+      value: value === undefined ? stored.value : raw(value),
+      headers: headers === undefined
+        ? stored.headers
+        : (headers ?? []).map(({ name, value }) => ({ key: name, value: raw(value) }))
+    }
+    const place = { ...params, partition: stored.partition, ...editOf(found, query) }
+    return show(await schedules.setIn(place, editedTiming(stored.timing, timing, 'messages'), content))
   }),
 
   route(schemas.getTopicSchedule, async (context, { params, query }) => {
     await messageMemory.reserve(context, unpackedBytesMax)
-    const found = await context.client.delayedProducer().getSchedule({ ...params, partition: query.partition })
-    if (found === undefined) throw notInTopic(params)
-    return { ...show(found), ...await new Contents(context, params.topic, query).show(found) }
+    const { schedule, version } = await inTopic(params, query, one => context.dependencies.delayed.schedules.read(one))
+    return { ...show(schedule), version, ...await new Contents(context, params.topic, query).show(schedule) }
   }),
 
-  route(schemas.deleteTopicSchedule, async ({ client }, { params, query }) => {
-    if (!await client.delayedProducer().deleteSchedule({ ...params, ...query })) throw notInTopic(params)
+  route(schemas.deleteTopicSchedule, async ({ dependencies: { delayed } }, { params, query }) => {
+    await inTopic(params, query, schedule => delayed.schedules.delete(schedule, conditionOf(query)))
   }),
 
-  route(schemas.pauseTopicSchedule, async ({ dependencies }, { params, query }) => {
-    if (!await dependencies.delayed.schedules.setPaused({ ...params, ...query }, true)) throw notInTopic(params)
+  route(schemas.pauseTopicSchedule, async ({ dependencies: { delayed } }, { params, query }) => {
+    await inTopic(params, query, schedule => delayed.schedules.setPaused(schedule, true, conditionOf(query)))
   }),
 
-  route(schemas.resumeTopicSchedule, async ({ dependencies }, { params, query }) => {
-    if (!await dependencies.delayed.schedules.setPaused({ ...params, ...query }, false)) throw notInTopic(params)
+  route(schemas.resumeTopicSchedule, async ({ dependencies: { delayed } }, { params, query }) => {
+    await inTopic(params, query, schedule => delayed.schedules.setPaused(schedule, false, conditionOf(query)))
   }),
 
-  route(schemas.triggerTopicSchedule, async ({ dependencies }, { params, query }) => {
-    const items = await dependencies.delayed.schedules.trigger({ ...params, ...query })
-    if (items.length === 0) throw notInTopic(params)
-    return { items }
+  route(schemas.triggerTopicSchedule, async ({ dependencies: { delayed } }, { params, query }) => {
+    return await inTopic(params, query, async schedule => {
+      const items = await delayed.schedules.trigger(schedule, conditionOf(query))
+      return items.length > 0 && { items }
+    })
   }),
 
   route(schemas.listTubeSchedules, async (context, { params, query }) => {
@@ -91,42 +113,108 @@ export const scheduleRoutes = [
     return await pageOfSchedules(new Survey(context), await hasQueue(context) ? [{ read }] : [], query)
   }),
 
-  route(schemas.setTubeSchedule, async ({ jobs }, { params: { tube, name }, body }) => {
+  route(schemas.setTubeSchedule, async ({ jobs }, { params: { tube, name }, query, body }) => {
     const { cron, timeZone, every, offset, window, missed, overlap, onChildFailure, ...root } = body
     const timing = { cron, timeZone, every, offset, window, missed, overlap }
     const job = scheduledFlow(flowOf({ ...root, tube, delay: 0 }, onChildFailure))
-    return show(await jobs.schedules.set(name, job, timingOf(timing, 'jobs')))
+    return show(await jobs.schedules.set(name, job, timingOf(timing, 'jobs'), undefined, conditionOf(query)))
+  }),
+
+  route(schemas.editTubeSchedule, async (context, { params, query, body: { body, ...edit } }) => {
+    await messageMemory.reserve(context, unpackedBytesMax)
+    const { schedules } = context.jobs
+    const found = await inTube(context, params, (name, tube) => schedules.read(name, tube))
+    const { job: stored, timing } = found.schedule
+    const { priority, ttr, retries, backOff, key, keep, keepFailed, ...timingEdit } = edit
+    const job = {
+      ...stored,
+      body: body === undefined ? stored.body : Buffer.from(bytesFrom(body) ?? ''),
+      priority: edited(priority, stored.priority) ?? jobDefaults.priority,
+      ttrMs: edited(ttr, stored.ttrMs) ?? jobDefaults.ttrMs,
+      retries: edited(retries, stored.retries),
+      backOffMs: edited(backOff, stored.backOffMs),
+      ...givenFields(({ name, field }) => edited(edit[name], stored[field]))
+    }
+    const after = editedTiming(timing, timingEdit, 'jobs')
+    return show(await schedules.set(params.name, job, after, undefined, editOf(found, query)))
   }),
 
   route(schemas.getTubeSchedule, async (context, { params, query }) => {
     await messageMemory.reserve(context, unpackedBytesMax)
-    const { job, ...schedule } = await inTube(context, params, (name, tube) => context.jobs.schedules.find(name, tube))
+    const found = await inTube(context, params, (name, tube) => context.jobs.schedules.read(name, tube))
+    const { schedule: { job, ...schedule }, version } = found
     const { body, priority, ttrMs, flow } = job
     const fields = fieldsFrom(({ field }) => job[field], null)
     const retrying = { retries: job.retries ?? null, backOffMs: job.backOffMs ?? null }
     const options = { priority, ttrMs, ...fields, ...retrying, onChildFailure: flow?.onChildFailure ?? null }
-    return { ...show(schedule), body: showBytes(body, query), ...options, children: childTrees(job, showChild) }
+    return { ...show(schedule), version, body: showBytes(body, query), ...options, children: childTrees(job, showChild) }
   }),
 
-  route(schemas.deleteTubeSchedule, async (context, { params }) => {
-    await inTube(context, params, (name, tube) => context.jobs.schedules.delete(name, tube))
+  route(schemas.deleteTubeSchedule, async (context, { params, query }) => {
+    await inTube(context, params, (name, tube) => context.jobs.schedules.delete(name, tube, conditionOf(query)))
   }),
 
-  route(schemas.pauseTubeSchedule, async (context, { params }) => {
-    await inTube(context, params, (name, tube) => context.jobs.schedules.setPaused(name, true, tube))
+  route(schemas.pauseTubeSchedule, async (context, { params, query }) => {
+    await inTube(context, params, (name, tube) => context.jobs.schedules.setPaused(name, true, tube, conditionOf(query)))
   }),
 
-  route(schemas.resumeTubeSchedule, async (context, { params }) => {
-    await inTube(context, params, (name, tube) => context.jobs.schedules.setPaused(name, false, tube))
+  route(schemas.resumeTubeSchedule, async (context, { params, query }) => {
+    await inTube(context, params, (name, tube) => context.jobs.schedules.setPaused(name, false, tube, conditionOf(query)))
   }),
 
-  route(schemas.triggerTubeSchedule, async (context, { params }) => {
-    return { id: await inTube(context, params, (name, tube) => context.jobs.schedules.trigger(name, tube)) }
+  route(schemas.triggerTubeSchedule, async (context, { params, query }) => {
+    const { schedules } = context.jobs
+    return { id: await inTube(context, params, (name, tube) => schedules.trigger(name, tube, conditionOf(query))) }
   })
 ]
 
-const notInTopic = ({ topic, name }: { topic: string, name: string }): Error =>
-  notFound(`topic ${topic} has no schedule ${shown(name)}`)
+/** The leader compares the version, so a caller needs no right to read the schedule. */
+function conditionOf ({ seen }: { readonly seen?: Record<string, unknown> | undefined }): Condition {
+  if (seen === undefined) return {}
+  const { version, ...others } = seen
+  if ((version === null || typeof version === 'string') && Object.keys(others).length === 0) {
+    return { ifVersion: version ?? '' }
+  }
+  throw invalid('query.seen: expected {"version": "…"}, or {"version": null} for a new schedule')
+}
+
+/** An edit writes back what it has read, so that must still be stored. It is the way out of a suspension too. */
+function editOf (
+  { schedule, version }: { schedule: Schedule | JobSchedule, version: string },
+  query: Parameters<typeof conditionOf>[0]
+): Condition {
+  if (version !== (conditionOf(query).ifVersion ?? version)) throw changedMeanwhile('the schedule has changed since it was read')
+  return { ifVersion: version, keepsOwner: schedule.suspension === undefined }
+}
+
+/** Returns a field after an edit, in which null stands for the default. */
+const edited = <Value>(given: Value | null | undefined, stored: Value): Value | undefined =>
+  given === undefined ? stored : given ?? undefined
+
+function editedTiming (
+  { cron, timeZone, everyMs, offsetMs, windowMs, missed, overlap, isDefaultOverlap }: Timing,
+  edit: { [Name in keyof JobScheduleTiming]: JobScheduleTiming[Name] | null },
+  kind: 'messages' | 'jobs'
+): Timing {
+  const stored: JobScheduleTiming = {
+    ...cron === '' ? !edit.cron && { every: everyMs, offset: offsetMs } : !edit.every && { cron, timeZone },
+    window: windowMs,
+    missed,
+    ...kind === 'jobs' && !isDefaultOverlap && { overlap }
+  }
+  return timingOf(Object.fromEntries(Object.entries({ ...stored, ...edit }).filter(([, one]) => one !== null)), kind)
+}
+
+/** Like {@link inTube}. */
+async function inTopic<T> (
+  { topic, name }: { topic: string, name: string },
+  { partition }: Pick<ScheduleName, 'partition'>,
+  call: (schedule: ScheduleName) => Promise<T | false | undefined>
+): Promise<T> {
+  const result = await call({ topic, name, partition })
+  if (result === false || result === undefined) throw notFound(`topic ${topic} has no schedule ${shown(name)}`)
+  return result
+}
 
 /** Runs `call` on a tube's schedule. Throws a 404 if it returns false or undefined, meaning no such schedule. */
 async function inTube<T> (

@@ -10,7 +10,7 @@ import {
   longestOf
 } from '../../../protocol/domain/job-fields.ts'
 import { recordStates } from '../../../protocol/domain/record-states.ts'
-import { requestJobsMax } from '../../../protocol/jobs.ts'
+import { pauseKinds, requestJobsMax } from '../../../protocol/jobs.ts'
 import {
   boundedBytes,
   bytes,
@@ -23,9 +23,11 @@ import {
   idempotencyHeader,
   int32,
   known,
+  moment,
   page,
   paging,
   search,
+  seen,
   showing,
   text,
   whole
@@ -152,6 +154,7 @@ export const tube = v.object({
   outRate: rate,
   pauseLeftMs: v.number(),
   isPauseEndless: doc(v.boolean(), 'Whether the tube is paused until it is resumed.'),
+  pause: v.picklist(pauseKinds),
   findings: v.array(finding)
 })
 export type Tube = Shape<typeof tube>
@@ -295,6 +298,7 @@ export const searchJobs = endpoint({
   params: ofTube,
   query: {
     text: doc(boundedBytes(1024), 'The text, in upper or lower case.'),
+    id: v.optional(doc(ofJob.id, 'Also lists the job with this id, whatever it contains.')),
     ...filter,
     cursor: v.optional(doc(text(), 'The `cursor` of the previous page.')),
     ...showing
@@ -377,8 +381,12 @@ export const kickJobs = endpoint({
   summary: 'Make the buried jobs of a tube ready',
   right: 'Alter on the tube',
   params: ofTube,
-  body: v.strictObject({ limit: v.optional(whole(1)), dryRun }),
-  response: v.object({ executed: v.boolean(), count: v.number() })
+  body: v.strictObject({
+    limit: v.optional(whole()),
+    buriedUntil: v.optional(doc(moment, 'Leaves out the jobs that were buried later. Pass the `atMs` of a dry run.')),
+    dryRun
+  }),
+  response: v.object({ executed: v.boolean(), count: v.number(), atMs: v.number() })
 })
 
 export const pauseTube = endpoint({
@@ -388,7 +396,10 @@ export const pauseTube = endpoint({
   description: 'Without a `duration`, the pause has no end. 0 ends a pause. An unknown tube gets a 404.',
   right: 'Alter on the tube',
   params: ofTube,
-  query: { force: flag('Pauses a tube that is not known yet. It cannot be combined with a `duration`.') },
+  query: {
+    force: flag('Pauses a tube that is not known yet. It cannot be combined with a `duration`.'),
+    seen: seen("the tube's `pause`")
+  },
   body: v.strictObject({ duration: v.optional(duration()) })
 })
 
@@ -397,7 +408,8 @@ export const resumeTube = endpoint({
   path: '/tubes/:tube/resume',
   summary: 'End the pause of a tube',
   right: 'Alter on the tube',
-  params: ofTube
+  params: ofTube,
+  query: { seen: seen("the tube's `pause`") }
 })
 
 export const setLimits = endpoint({
@@ -408,6 +420,7 @@ export const setLimits = endpoint({
     'However, a request that sets other limits and leaves out `keyRate` keeps the present key rate.',
   right: 'Alter on the tube',
   params: ofTube,
+  query: { seen: seen("the tube's `limits`") },
   body: v.strictObject({
     concurrency: v.optional(doc(int32(), limitTexts.concurrency), 0),
     keyConcurrency: v.optional(doc(int32(), limitTexts.keyConcurrency), 0),
@@ -504,7 +517,10 @@ export const changeJobs = endpoint({
   body: v.strictObject({
     action: v.picklist(['kick', 'delete']),
     ids: v.pipe(v.array(ofJob.id), v.minLength(1), v.maxLength(requestJobsMax)),
-    state: v.optional(doc(v.picklist(['ready', 'delayed', 'buried']), 'Changes only the jobs that are in this state.'))
+    state: v.optional(doc(v.picklist(['ready', 'delayed', 'buried']), 'Changes only the jobs that are in this state.')),
+    states: v.optional(
+      doc(v.array(state), 'The state in which you have seen each job. If one has changed, the code is CHANGED.')
+    )
   }),
   response: v.object({
     count: v.number(),
@@ -529,6 +545,7 @@ export const changeJob = endpoint({
     delay: v.optional(duration(), 0),
     holdKey: flag('With `release` and a `delay`: no job with the same key starts while this one is delayed.'),
     priority: v.optional(priority),
+    seen: seen("the job's `state`"),
     error: v.optional(doc(text(), 'Why the job is released or buried. The broker keeps 256 bytes of it.'))
   },
   body: 'bytes'

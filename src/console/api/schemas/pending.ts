@@ -28,6 +28,8 @@ const ofDelayed = {
   id: doc(text(1), 'The id of the message, or `name:` and its name.')
 }
 
+const asSeen = { seen: seen("the message's `dueMs`") }
+
 const pending = {
   id: v.nullable(v.string()),
   delayName: v.nullable(v.string()),
@@ -86,6 +88,7 @@ export const listDelayed = endpoint({
   query: {
     since: v.optional(moment),
     until: v.optional(moment),
+    name: v.optional(doc(text(1), 'Lists only the messages with this name. Each partition can have one.')),
     content: flag('Includes keys and values, as far as they fit into 8 MiB.'),
     ...showing,
     ...paging(100)
@@ -118,6 +121,7 @@ export const cancelDelayed = endpoint({
   summary: 'Cancel a delayed message',
   right: 'Write on the topic',
   params: ofDelayed,
+  query: asSeen,
   response: delayedMessage
 })
 
@@ -127,6 +131,7 @@ export const releaseDelayed = endpoint({
   summary: 'Release a held message',
   right: 'Write on the topic',
   params: ofDelayed,
+  query: asSeen,
   response: delayedMessage
 })
 
@@ -134,8 +139,10 @@ export const rescheduleDelayed = endpoint({
   method: 'PATCH',
   path: '/topics/:topic/delayed/:id',
   summary: 'Give a delayed message another due time',
+  description: 'A time that passed more than a minute ago is refused. A `delay` of 0 delivers the message now.',
   right: 'Write on the topic',
   params: ofDelayed,
+  query: asSeen,
   body: v.union(
     [v.strictObject({ at: moment }), v.strictObject({ delay: messageDelay })],
     'expected {"at": "2026-12-31T18:00:00Z"} or {"delay": "30m"}'

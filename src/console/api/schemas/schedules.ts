@@ -12,6 +12,7 @@ import {
   page,
   paging,
   search,
+  seen,
   showing,
   text
 } from './common.ts'
@@ -65,7 +66,7 @@ export const schedule = v.object({
   droppedTicks: doc(v.number(), 'The runs that were missed, or overlapped an unfinished job.'),
   bytes: v.number(),
   isPaused: doc(v.boolean(), 'During a pause, `nextRuns` has the runs that would follow if it resumed now.'),
-  owner: doc(v.nullable(v.string()), 'The principal that has set it last. Its rights and quota apply to each run.'),
+  owner: doc(v.nullable(v.string()), 'The principal that has set it. Its rights and quota apply to each run.'),
   suspension: doc(v.nullable(v.string()), 'Why the schedule is suspended; null if it is not.')
 })
 export type Schedule = Shape<typeof schedule>
@@ -74,14 +75,25 @@ const listing = { query: { search, ...paging() }, response: page(schedule, { tot
 const upsert = 'If its timing is unchanged, a schedule keeps its next run, so none is lost or repeated.'
 const pausing = 'Runs that fall into the pause are skipped. A schedule that is set again stays paused.'
 const triggering = 'It runs even if it is paused or its last job is unfinished. Its timing stays.'
+const asSeen = { seen: seen("the schedule's `version`, or null to create it and replace nothing") }
+const version = doc(v.string(), 'It changes with the timing, the owner and the content, but not with a run or a pause.')
+const editing = 'A field that is left out stays as it is, and null restores its default. The owner stays too. However, ' +
+  'you become the owner of a suspended schedule, or if you change its content and are no super user.'
+
+/** Turns the fields that set something into those that edit it. */
+const edits = <Fields extends Record<string, { readonly wrapped: v.GenericSchema }>>(fields: Fields) =>
+  Object.fromEntries(Object.entries(fields).map(([name, { wrapped }]) => [name, v.optional(v.nullable(wrapped))])) as {
+    [Name in keyof Fields]: v.OptionalSchema<v.NullableSchema<Fields[Name]['wrapped'], undefined>, undefined>
+  }
+
 const inPartition = { partition: v.optional(doc(int32(), 'By default all partitions are searched.')) }
 const changeInTopic = {
   method: 'POST',
   right: 'Write on the topic',
   params: { ...ofTopic, name },
-  query: inPartition
+  query: { ...inPartition, ...asSeen }
 } as const
-const changeInTube = { method: 'POST', right: 'Alter on the tube', params: { ...ofTube, name } } as const
+const changeInTube = { method: 'POST', right: 'Alter on the tube', params: { ...ofTube, name }, query: asSeen } as const
 
 export const listSchedules = endpoint({
   method: 'GET',
@@ -116,12 +128,29 @@ export const setTopicSchedule = endpoint({
   description: upsert,
   right: 'Write on the topic',
   params: { ...ofTopic, name },
+  query: asSeen,
   body: v.strictObject({
     ...timing,
     ...v.pick(newMessage, ['key', 'headers']).entries,
     value: v.optional(v.nullable(bytesIn), ''),
     partition: v.optional(doc(int32(), 'By default a schedule stays where it is, and a new one follows its key.'))
   }),
+  response: schedule
+})
+
+export const editTopicSchedule = endpoint({
+  ...changeInTopic,
+  method: 'PATCH',
+  path: '/topics/:topic/schedules/:name',
+  summary: 'Change some fields of a schedule of a topic',
+  description: editing,
+  right: 'Read and Write on the topic',
+  body: v.strictObject(edits({
+    ...timing,
+    key: v.optional(bytesIn),
+    value: v.optional(bytesIn),
+    headers: v.optional(v.array(v.strictObject({ name: v.string(), value: v.nullable(bytesIn) })))
+  })),
   response: schedule
 })
 
@@ -132,7 +161,7 @@ export const getTopicSchedule = endpoint({
   right: 'Read on the topic',
   params: { ...ofTopic, name },
   query: { ...inPartition, ...showing },
-  response: v.object({ ...schedule.entries, ...content })
+  response: v.object({ ...schedule.entries, version, ...content })
 })
 
 export const pauseTopicSchedule = endpoint({
@@ -162,7 +191,7 @@ export const deleteTopicSchedule = endpoint({
   summary: 'Delete a schedule of a topic',
   right: 'Write on the topic',
   params: { ...ofTopic, name },
-  query: { partition: v.optional(doc(int32(), 'By default the schedule is deleted in all partitions.')) }
+  query: { partition: v.optional(doc(int32(), 'By default the schedule is deleted in all partitions.')), ...asSeen }
 })
 
 export const listTubeSchedules = endpoint({
@@ -181,12 +210,26 @@ export const setTubeSchedule = endpoint({
   description: `${upsert} The name belongs to the tube. With children, each run puts a flow.`,
   right: 'Write on every tube',
   params: { ...ofTube, name },
+  query: asSeen,
   body: v.strictObject({
     ...timing,
     overlap: v.optional(overlap),
     ...v.omit(v.object(flowJob), ['tube', 'delay']).entries,
     onChildFailure: v.optional(onChildFailure, 'fail')
   }),
+  response: schedule
+})
+
+export const editTubeSchedule = endpoint({
+  ...changeInTube,
+  method: 'PATCH',
+  path: '/tubes/:tube/schedules/:name',
+  summary: 'Change some fields of a schedule of a tube',
+  description: `${editing} The children of its job stay.`,
+  right: 'Read and Write on every tube',
+  body: v.strictObject(
+    edits({ ...timing, overlap: v.optional(overlap), ...v.omit(v.object(flowJob), ['tube', 'delay', 'children']).entries })
+  ),
   response: schedule
 })
 
@@ -200,6 +243,7 @@ export const getTubeSchedule = endpoint({
   response: v.object(
     {
       ...schedule.entries,
+      version,
       body: bytes,
       priority: v.number(),
       ttrMs: v.number(),
@@ -242,5 +286,6 @@ export const deleteTubeSchedule = endpoint({
   path: '/tubes/:tube/schedules/:name',
   summary: 'Delete a schedule of a tube',
   right: "Delete on the tube, or Write for the schedule's owner",
-  params: { ...ofTube, name }
+  params: { ...ofTube, name },
+  query: asSeen
 })

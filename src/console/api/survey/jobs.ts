@@ -1,9 +1,10 @@
 /** Helpers with which the HTTP routes find, change and cancel a job, and explain any failure to do so. */
 import { jobsTopic } from '../../../protocol/domain/internal-topics.ts'
-import type { JobToFinish, SeenJob } from '../../../client/jobs/job-client.ts'
+import type { JobState, JobToFinish, SeenJob } from '../../../client/jobs/job-client.ts'
 import { whyUnchanged } from '../../../client/jobs/unchanged-job.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { conflict, notFound } from '../problem.ts'
+import { changedMeanwhile } from '../seen.ts'
 import { explainDenial } from './rights.ts'
 import { Survey } from './survey.ts'
 
@@ -33,8 +34,9 @@ export async function changeJob (context: RouteContext, change: JobToFinish): Pr
 }
 
 /** Throws the reason why a change has had no effect. */
-export async function explainUnchanged (context: RouteContext, { id, token, to }: JobToFinish): Promise<never> {
+export async function explainUnchanged (context: RouteContext, { id, token, to, from }: JobToFinish): Promise<never> {
   const job = await requireJob(context, id)
+  if (job.state !== (from ?? job.state)) throw changedMeanwhile(whyUnchanged(id, job, token))
   if (token !== 0 && job.outcome === 'cancelled') throw conflict('CANCELLED', `job ${id} was cancelled`)
   if (token === 0) await explainDenial(context, to === 'deleted' ? 'Delete' : 'Alter', 'tube', job.tube)
   const needsCancel = token === 0 && to === 'deleted' && job.state === 'reserved'
@@ -42,8 +44,8 @@ export async function explainUnchanged (context: RouteContext, { id, token, to }
   throw conflict('NOT_RESERVED', whyUnchanged(id, job, token) + advice)
 }
 
-export async function cancelJob (context: RouteContext, id: number): Promise<void> {
-  const found = await hasQueue(context) ? await context.jobs.cancel(id) : 'unknown'
+export async function cancelJob (context: RouteContext, id: number, from?: JobState): Promise<void> {
+  const found = await hasQueue(context) ? await context.jobs.cancel(id, from) : 'unknown'
   if (found === 'unknown') throw unknownJob(id, 'Delete')
   if (found === 'finished') throw conflict('FINISHED', `job ${id} has already ended, so nothing was cancelled`)
 }

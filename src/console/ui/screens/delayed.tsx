@@ -3,9 +3,9 @@ import type { VNode } from 'preact'
 import { useLayoutEffect, useState } from 'preact/hooks'
 import type { DelayedMessage, DelayedTotals, ListedMessage } from '../../api/schemas/pending.ts'
 import { Action, onTopic, Opener } from '../components/action.tsx'
-import { Badge, Card, Empty, Facts, Time, type Tone } from '../components/basics.tsx'
+import { Badge, Card, Empty, Facts, Notice, Time, type Tone } from '../components/basics.tsx'
 import { BytesView, Excerpt, excerptBytes, Headers, shownMax } from '../components/bytes.tsx'
-import { Drawer } from '../components/dialog.tsx'
+import { closeDialog, Drawer } from '../components/dialog.tsx'
 import { AddressForm, Input, momentOf, Row, Select } from '../components/fields.tsx'
 import { History } from '../components/history.tsx'
 import { Loaded, Page } from '../components/page.tsx'
@@ -20,10 +20,11 @@ import {
   timeColumn
 } from '../components/table.tsx'
 import { useAddress } from '../state/address.ts'
-import { api, link } from '../state/api.ts'
+import { api, link, seen } from '../state/api.ts'
 import { usePolled } from '../state/polling.ts'
 import { useSearchedList } from '../state/search.ts'
-import { bytes, count, dateTime, duration, sentence } from '../text/format.ts'
+import { useShown } from '../state/shown.ts'
+import { bytes, count, dateTime, duration, plural, sentence } from '../text/format.ts'
 import { delayedPlots } from './plots.ts'
 
 const noneWaiting = <Empty icon='clock' title='No message is waiting'>
@@ -137,13 +138,17 @@ export function DelayedMessages ({ topic }: { topic: string }): VNode {
 
 function DelayedDrawer ({ topic, id }: { topic: string, id: string }): VNode {
   // A name finds a message only while it waits, so the drawer follows the message by its id.
+  const [name, setName] = useState<string>()
   const [found, setFound] = useState(/^([0-9a-f]{8}-\d+-\d+$|name:)/.test(id) ? id : `name:${id}`)
   const path = { topic, id: found }
   const details = usePolled(api('GET /topics/:topic/delayed/:id', { ...path, query: { truncate: shownMax } }))
-  const foundId = details.data?.id
-  useLayoutEffect(() => setFound(before => foundId ?? before), [foundId])
+  useLayoutEffect(() => {
+    setFound(details.data?.id ?? found)
+    setName(details.data?.delayName ?? name)
+  }, [details.data])
   const footer = details.data && isPending(details.data) && <Actions topic={topic} message={details.data} />
   return <Drawer title={`Delayed message ${id}`} parameter='id' footer={footer}>
+    {name !== undefined && <Namesakes topic={topic} name={name} id={found} />}
     <Loaded from={details}>
       {({ state, partition, dueMs, delayName, deliveredOffset, afterReleaseMs, history, ...message }) =>
         <>
@@ -191,13 +196,44 @@ function ContentError ({ code }: { code: string | undefined }): VNode | null {
 /** Shows the start of a delayed or uncommitted (half) message's key and value, in the dialogs that act on it. */
 export function PendingExcerpt ({ topic, id }: { topic: string, id: string }): VNode {
   const call = api('GET /topics/:topic/delayed/:id', { topic, id, query: { truncate: excerptBytes } })
-  const { key = null, value, contentError } = usePolled(call, { isConstant: true }).data ?? {}
+  const { key = null, value, contentError } = usePolled(call, { isConstant: true, isBackground: true }).data ?? {}
   if (value === undefined) return <ContentError code={contentError} />
   return <Facts facts={{ Key: <Excerpt bytes={key} />, Value: <Excerpt bytes={value} /> }} />
 }
 
+/** Each partition can have a message with the same name, and an action concerns only one of them. */
+function Namesakes ({ topic, name, id }: { topic: string, name: string, id: string }): VNode | null {
+  const call = api('GET /topics/:topic/delayed', { topic, query: { name } })
+  const { data, problem } = usePolled(call, { isBackground: true })
+  if (problem !== undefined) return <p class='muted'>Other messages may have this name too: {problem.message}</p>
+  const others = data?.items.filter(other => other.id !== id) ?? []
+  if (others.length === 0) return null
+  return <Notice tone='warning' title={`${plural(others.length, 'other message')} with this name will go on waiting.`}>
+    {others.map(({ id, partition }) =>
+      <p key={id}>
+        <a href={`${link('topics', topic, 'delayed')}?id=${id}`} onClick={closeDialog}>{id}</a> in partition {partition}
+      </p>
+    )}
+  </Notice>
+}
+
 function Actions ({ topic, message }: { topic: string, message: DelayedMessage }): VNode {
-  const id = message.id!
+  const verb = message.state === 'held' ? 'Release' : 'Reschedule'
+  return <>
+    <Opener label={`${verb} ${message.id}`} dialog={<Change topic={topic} opened={message} verb={verb} />}>{verb}</Opener>
+    <Opener kind='danger' label={`Cancel ${message.id}`} dialog={<Change topic={topic} opened={message} verb='Cancel' />}>
+      Cancel
+    </Opener>
+  </>
+}
+
+function Change (
+  { topic, opened, verb }: { topic: string, opened: DelayedMessage, verb: 'Reschedule' | 'Release' | 'Cancel' }
+): VNode {
+  const id = opened.id!
+  const call = api('GET /topics/:topic/delayed/:id', { topic, id, query: { truncate: excerptBytes } })
+  const [message, reload] = useShown(opened, call, found => isPending(found) ? found : undefined)
+  const target = { topic, id, query: seen({ dueMs: message.dueMs }) }
   const facts = <>
     <Facts
       facts={{
@@ -207,15 +243,16 @@ function Actions ({ topic, message }: { topic: string, message: DelayedMessage }
         Name: message.delayName
       }} />
     <PendingExcerpt topic={topic} id={id} />
+    {message.delayName !== null && <Namesakes topic={topic} name={message.delayName} id={id} />}
   </>
   const reschedule = <Action
     title='Reschedule the message'
     submit='Reschedule'
     needs={onTopic('Write', topic)}
+    reload={reload}
     call={({ delay, at }) =>
       api('PATCH /topics/:topic/delayed/:id', {
-        topic,
-        id,
+        ...target,
         body: at === undefined ? { delay: delay ?? '0' } : { at: momentOf(at)! }
       })}
     done={({ dueMs }) =>
@@ -238,7 +275,8 @@ function Actions ({ topic, message }: { topic: string, message: DelayedMessage }
     title='Release the message'
     submit='Release'
     needs={onTopic('Write', topic)}
-    call={() => api('POST /topics/:topic/delayed/:id/release', { topic, id })}
+    reload={reload}
+    call={() => api('POST /topics/:topic/delayed/:id/release', target)}
     done={() => 'The message is released.'}>
     <p>
       The message will be delivered {message.afterReleaseMs ? `in ${duration(message.afterReleaseMs)}` : 'at once'}.
@@ -250,15 +288,11 @@ function Actions ({ topic, message }: { topic: string, message: DelayedMessage }
     submit='Cancel message'
     isDestructive
     needs={onTopic('Write', topic)}
-    call={() => api('DELETE /topics/:topic/delayed/:id', { topic, id })}
+    reload={reload}
+    call={() => api('DELETE /topics/:topic/delayed/:id', target)}
     done={({ state }) => `The message is ${state}.`}>
     <p>The message will never be delivered. This cannot be undone.</p>
     {facts}
   </Action>
-  return <>
-    {message.state === 'held'
-      ? <Opener label={`Release ${id}`} dialog={release}>Release</Opener>
-      : <Opener label={`Reschedule ${id}`} dialog={reschedule}>Reschedule</Opener>}
-    <Opener kind='danger' label={`Cancel ${id}`} dialog={cancel}>Cancel</Opener>
-  </>
+  return verb === 'Cancel' ? cancel : verb === 'Release' ? release : reschedule
 }

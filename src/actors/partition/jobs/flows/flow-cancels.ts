@@ -67,6 +67,9 @@ export class FlowCancels {
     }
     const reach = this.#reachOf(slot)
     if (typeof reach === 'number') return busy.wait(reach, () => this.handle(request, out))
+    if (request.from !== undefined && request.from !== statuses.stateOf(slot)) {
+      return responses.changed(request, `the state of job ${id} has`, out)
+    }
     if (!replica.canAppend) return responses.fail(request, out)
     this.#cancel(reach, out, () => receipts.write(request, { found: 'cancelled', tube }))
     busy.wait(slot, () => respond('cancelled', tube))

@@ -46,6 +46,7 @@ export class Kicks {
     let open = 0
     let busySlot = -1
     for (let slot = heap?.first ?? -1; slot !== -1 && open < wanted && replica.canAppend; slot = heap!.first) {
+      if (tables.slots.due(slot) > (request.buriedUntilMs ?? Infinity)) break
       if (busy.has(slot)) {
         placement.setAside(slot)
         busySlot = slot

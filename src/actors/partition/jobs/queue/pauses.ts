@@ -42,6 +42,9 @@ export class Pauses {
     const slot = tables.tubes.find(name)?.pause ?? (isEndless ? -1 : undefined)
     if (slot === undefined) return responses.done(request, false, out)
     if (busy.has(slot)) return busy.wait(slot, () => this.handle(request, out))
+    const endMs = slot === -1 ? 0 : tables.slots.due(slot)
+    const pause = endMs === never ? 'endless' : endMs > time.dateMs ? 'timed' : 'none'
+    if (pause !== (request.ifPause ?? pause)) return responses.changed(request, "the tube's pause has", out)
     if (!replica.canAppend) return responses.fail(request, out)
     const committed = (): void => this.#respond(request, out)
     // The tube is not paused, so there is nothing to write. Confirm leadership before replying, because a newer leader

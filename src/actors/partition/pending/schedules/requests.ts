@@ -38,6 +38,8 @@ export interface ScheduleRetry {
 interface ScheduleCall extends Request<SchedulesFound>, FromClient {
   readonly name: string
   readonly retry?: ScheduleRetry | null
+  /** The version that the schedule must have, or '' if it must not exist. */
+  readonly ifVersion?: string | null
   /** The calling client. Setting a schedule makes this client the owner, and triggering a run uses its quota. */
   readonly sender?: Owner | undefined
 }
@@ -48,6 +50,8 @@ export interface SetSchedule extends ScheduleCall {
   /** When to run. Validation is left to the leader, because the schedule will use the leader's time zone data. */
   readonly timing: Timing
   readonly template: RunTemplate
+  /** It needs `ifVersion`. A restricted client must not have its own content sent with another's rights. */
+  readonly keepsOwner?: 'always' | 'if-same-content' | undefined
 }
 
 /** Deletes a schedule. The reply has the deleted schedule, or none if it did not exist. */
@@ -108,4 +112,5 @@ export interface SchedulesFound extends Reply {
   readonly otherTube?: string
   readonly run?: number
   readonly template?: RunTemplate
+  readonly version?: string
 }

@@ -52,7 +52,13 @@ export class ScheduleChanges {
     this.#receipts = receipts
   }
 
-  set (call: Call<SetSchedule>, existing: Schedule | undefined, payload: Uint8Array): Rejection | undefined {
+  /** @param stored  the existing schedule's payload, if it has been read */
+  set (
+    call: Call<SetSchedule>,
+    existing: Schedule | undefined,
+    payload: Uint8Array,
+    stored?: Uint8Array
+  ): Rejection | undefined {
     const { entries, zones, time } = this.#dependencies
     const { request: { name, timing, template, sender }, dateMs } = call
     const { tube, priority, ttrMs, jobKey: key, keepMs } = template
@@ -74,7 +80,9 @@ export class ScheduleChanges {
     if (existing !== undefined) this.hold(existing)
     const schedule = existing ?? this.#table.add(name, tube)
     const packing = needsPacking(template) && { isPacked: 1 }
-    const owning = sender !== undefined && { owner: ownerColumn(sender, template) }
+    const keepsOwner = stored !== undefined && this.#keepsOwner(call.request, schedule, payload, stored)
+    const owner = keepsOwner ? schedule.ownership?.owner : sender
+    const owning = owner !== undefined && { owner: ownerColumn(owner, template) }
     this.#table.owners.forget(schedule)
     const columns: JobColumns & Due = {
       due: fixedDeadline(after.position.dueMs),
@@ -146,10 +154,19 @@ export class ScheduleChanges {
     }
   }
 
+  /** Locks a schedule, unless the request has already locked it to read its payload. */
   hold (schedule: Schedule): void {
+    if (schedule.isHeld) return
     schedule.hasTicked = false
     this.#table.hold(schedule)
     this.#dependencies.busy.add(this.#table.slotOf(schedule))
+  }
+
+  #keepsOwner (request: SetSchedule, schedule: Schedule, payload: Uint8Array, stored: Uint8Array): boolean {
+    if (request.keepsOwner !== 'if-same-content') return request.keepsOwner === 'always'
+    // The same bytes are another job once they are read as a packed flow.
+    const wasPacked = this.#dependencies.store().slots.optional.number(this.#table.slotOf(schedule), 'isPacked') === 1
+    return wasPacked === needsPacking(request.template) && Buffer.compare(payload, stored) === 0
   }
 
   #dropped (schedule: Schedule, ticks: number, dateMs: number): void {

@@ -6,6 +6,7 @@
  *  request -> checked -> ReadIndex -> list                          respond at once
  *                                  -> set, delete, pause, resume    ScheduleChanges
  *                                  -> show, trigger                 body read -> respond, or ScheduleChanges
+ *                                  -> any with a version            body read -> compared -> as above
  * ```
  */
 import { assert } from '../../../../base/assert.ts'
@@ -15,12 +16,11 @@ import { normalCron } from '../../../../base/timing/cron.ts'
 import { afterSet } from '../../../../protocol/domain/schedules/progression.ts'
 import { Timetable } from '../../../../protocol/domain/schedules/timetable.ts'
 import { ambiguityText, scheduleNameProblem, timingProblem } from '../../../../protocol/domain/schedules/timing.ts'
-import { denialText, scheduleTubes } from '../../../../protocol/domain/refusal-texts.ts'
+import { denialText, scheduleExistsText, scheduleTubes } from '../../../../protocol/domain/refusal-texts.ts'
 import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
 import { ReadIndexQueue } from '../../../../replication/replica/read-index-queue.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type {
-  ControlSchedule,
   ListSchedules,
   RunTemplate,
   ScheduleRequest,
@@ -44,6 +44,8 @@ const readsMax = 4
 const noBytes = new Uint8Array(0)
 const notLeader: Rejection = [ErrorCode.NOT_LEADER_OR_FOLLOWER]
 const forgotten: Rejection = [ErrorCode.REQUEST_TIMED_OUT, 'an earlier attempt of this call may have taken effect']
+const changed: Rejection = [ErrorCode.INVALID_UPDATE_VERSION, 'the schedule has changed since it was read']
+const exists: Rejection = [ErrorCode.DUPLICATE_RESOURCE, scheduleExistsText]
 const apis = {
   'set-schedule': 'scheduleSet',
   'delete-schedule': 'scheduleDelete',
@@ -67,7 +69,7 @@ export class ScheduleRequests {
   readonly #table: ScheduleTable
   readonly #receipts: Receipts
   readonly #changes: ScheduleChanges
-  readonly #reads = new Map<SlotBodies, { readonly request: ControlSchedule, readonly schedule: Schedule }>()
+  readonly #reads = new Map<SlotBodies, { readonly request: NamedRequest, readonly schedule: Schedule }>()
   /** Maps each unanswered request to the payload that it wants to store. */
   readonly #open = new Map<ScheduleRequest, Uint8Array>()
   #openBytes = 0
@@ -210,9 +212,12 @@ export class ScheduleRequests {
   }
 
   #start (call: Call, schedule: Schedule | undefined, other: Schedule | undefined): Rejection | undefined {
-    const { request, out } = call
+    const { request } = call
     if (!this.#dependencies.replica.canAppend) return notLeader
+    const isConditional = typeof request.ifVersion === 'string'
     if (request.kind === 'set-schedule') {
+      if (schedule !== undefined && isConditional) return request.ifVersion ? this.#read(call, schedule) : exists
+      if (request.ifVersion) return changed
       const namesake = schedule
         ? undefined
         : this.#table.named(request.name).values().find(one => this.#shows(request, one))
@@ -228,32 +233,43 @@ export class ScheduleRequests {
       ? undefined
       : this.#denial(request, [schedule.tube], scheduleTubes.owner)
     if (denial !== undefined) return denial
-    if (request.kind === 'delete-schedule') return this.#changes.delete(call, schedule)
-    const { action } = request
-    if (action === 'pause' || action === 'resume') return this.#changes.setPaused(call, schedule, action === 'pause')
-    if (action === 'find') {
-      call.respond({ schedules: [this.#table.describe(schedule, call.dateMs)] }, out)
-      return undefined
-    }
+    const usesBody = request.kind === 'control-schedule' && (request.action === 'show' || request.action === 'trigger')
+    return usesBody || isConditional ? this.#read(call, schedule) : this.#act(call, schedule, noBytes)
+  }
+
+  /** Locks the schedule, so that nothing changes it between the read of its body and the use. */
+  #read ({ request, out }: Call, schedule: Schedule): undefined {
     const { store, replica, reads } = this.#dependencies
     const round = { slots: [this.#table.slotOf(schedule)], bodies: [] }
     const finished: ScheduleBodiesRead = { kind: 'schedule-bodies-read', round }
     this.#changes.hold(schedule)
     this.#reads.set(round, { request, schedule })
     out.effect(readBodies(round, store(), replica, reads, finished))
-    return undefined
   }
 
-  #useBody (call: Call<ControlSchedule>, schedule: Schedule, body: Uint8Array | undefined): Rejection | undefined {
-    const { runs, replica } = this.#dependencies
-    const { request, dateMs, out } = call
+  #useBody (call: Call, schedule: Schedule, body: Uint8Array | undefined): Rejection | undefined {
     if (body === undefined) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the body of the schedule cannot be read']
-    const payload = body.subarray(bodyHeadBytes)
-    const template = runs.templateOf(this.#table.slotOf(schedule), payload)
-    const rejection = replica.canAppend ? this.#flowDenial(request, template) : notLeader
-    if (rejection !== undefined) return rejection
-    if (request.action === 'trigger') return this.#changes.trigger(call, schedule, payload)
-    call.respond({ schedules: [this.#table.describe(schedule, dateMs)], template }, out)
+    if (!this.#dependencies.replica.canAppend) return notLeader
+    const [{ ifVersion }, payload] = [call.request, body.subarray(bodyHeadBytes)]
+    if (typeof ifVersion === 'string' && ifVersion !== this.#table.versionOf(schedule, payload)) return changed
+    return this.#act(call, schedule, payload)
+  }
+
+  /** @param payload  the stored payload, which deleting, pausing and finding do not need */
+  #act (call: Call, schedule: Schedule, payload: Uint8Array): Rejection | undefined {
+    const { request, dateMs, out } = call
+    if (request.kind === 'set-schedule') {
+      return this.#changes.set({ ...call, request }, schedule, this.#open.get(request)!, payload)
+    }
+    if (request.kind === 'delete-schedule') return this.#changes.delete(call, schedule)
+    const { action } = request
+    if (action === 'pause' || action === 'resume') return this.#changes.setPaused(call, schedule, action === 'pause')
+    const template = action === 'find' ? undefined : this.#dependencies.runs.templateOf(this.#table.slotOf(schedule), payload)
+    const denial = template && this.#flowDenial(request, template)
+    if (denial !== undefined) return denial
+    if (action === 'trigger') return this.#changes.trigger(call, schedule, payload)
+    const shown = template && { template, version: this.#table.versionOf(schedule, payload) }
+    call.respond({ schedules: [this.#table.describe(schedule, dateMs)], ...shown }, out)
     return undefined
   }
 

@@ -1,14 +1,15 @@
 /** The dialogs that put, retry, promote, delete and cancel jobs, and pause a tube. */
 import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
 import { byOption, jobFields } from '../../../../protocol/domain/job-fields.ts'
-import type { Job } from '../../../api/schemas/jobs.ts'
+import type { Job, Tube } from '../../../api/schemas/jobs.ts'
 import { Action, onTube, Opener } from '../../components/action.tsx'
-import { Notice, type Parent } from '../../components/basics.tsx'
-import { BytesView } from '../../components/bytes.tsx'
+import { Facts, Notice, type Parent } from '../../components/basics.tsx'
+import { BytesView, shownMax } from '../../components/bytes.tsx'
 import { Checkbox, Input, numberOf, Row, TextArea, type Values } from '../../components/fields.tsx'
-import { api, link, type QueryFor } from '../../state/api.ts'
-import type { Call } from '../../text/command.ts'
-import { plural } from '../../text/format.ts'
+import { api, link, type QueryFor, seen } from '../../state/api.ts'
+import { type Reload, useShown } from '../../state/shown.ts'
+import { duration, plural } from '../../text/format.ts'
 
 export function PutJob ({ tube }: { tube?: string }): VNode {
   return <Action
@@ -71,25 +72,44 @@ export function jobOptionsIn (values: Values): QueryFor<'POST /tubes/:tube/jobs'
 
 /** The buttons for a job. With `isShort`, for table rows, only one of Cancel and Delete is shown. */
 export function JobActions ({ job, isShort }: { job: Job, isShort?: boolean }): VNode {
-  const { id, tube, state } = job
-  if (job.outcome !== null) return <EndJob job={job} action='forget' isShort={isShort} />
-  const verb = state === 'buried' ? 'Retry' : 'Promote'
-  const kick = <Action
-    title={`${verb} job ${id}`}
-    submit={verb}
-    needs={onTube('Alter', tube)}
-    call={() => api('POST /jobs/:id/:action', { id, action: 'kick' })}
-    done={() => `Job ${id} is waiting for a worker.`}>
-    <p>The job runs as soon as a worker is free.</p>
-  </Action>
+  const { id, state } = job
+  const end = (action: Ending): VNode => {
+    const { verb } = endings[action]
+    return <Opener kind='danger' label={`${verb} job ${id}`} dialog={<EndJob opened={job} wanted={action} />}>
+      {isShort ? verb : `${verb} job`}
+    </Opener>
+  }
+  if (job.outcome !== null) return end('forget')
+  const verb = kickVerb(job)
   // A table row shows either Cancel or Delete. They differ only if the job or another job of its flow is running, so
   // the row shows Cancel when that is possible.
   const showsCancel = !isShort || state === 'reserved' || isInFlow(job)
   return <>
-    {(state === 'buried' || state === 'delayed') && <Opener label={`${verb} job ${id}`} dialog={kick}>{verb}</Opener>}
-    {showsCancel && <EndJob job={job} action='cancel' isShort={isShort} />}
-    {state !== 'reserved' && !(isShort && showsCancel) && <EndJob job={job} action='delete' isShort={isShort} />}
+    {(state === 'buried' || state === 'delayed') &&
+      <Opener label={`${verb} job ${id}`} dialog={<KickJob opened={job} />}>{verb}</Opener>}
+    {showsCancel && end('cancel')}
+    {state !== 'reserved' && !(isShort && showsCancel) && end('delete')}
   </>
+}
+
+const kickVerb = ({ state }: Job): string => state === 'delayed' ? 'Promote' : 'Retry'
+const useJob = (opened: Job) =>
+  useShown(opened, api('GET /jobs/:id', { id: opened.id, query: { truncate: shownMax } }), job => job)
+const changeJob = ({ id, state }: Job, action: 'kick' | 'cancel' | 'delete') =>
+  api('POST /jobs/:id/:action', { id, action, query: seen({ state }) })
+
+function KickJob ({ opened }: { opened: Job }): VNode {
+  const [job, reload] = useJob(opened)
+  return <Action
+    title={`${kickVerb(job)} job ${job.id}`}
+    submit={kickVerb(job)}
+    needs={onTube('Alter', job.tube)}
+    reload={reload}
+    call={() => changeJob(job, 'kick')}
+    done={() => `Job ${job.id} is waiting for a worker.`}>
+    <p>The job runs as soon as a worker is free.</p>
+    <Facts facts={{ State: job.state }} />
+  </Action>
 }
 
 export const isInFlow = ({ parent, children }: Job): boolean => parent !== null || children > 0
@@ -115,19 +135,20 @@ const endings = {
   }
 }
 
-function EndJob ({ job, action, isShort }: { job: Job, action: keyof typeof endings, isShort?: boolean }): VNode {
+type Ending = keyof typeof endings
+
+function EndJob ({ opened, wanted }: { opened: Job, wanted: Ending }): VNode {
+  const [job, reload] = useJob(opened)
   const { id, tube, body } = job
+  const action = job.outcome !== null ? 'forget' : job.state === 'reserved' ? 'cancel' : wanted
   const { verb, past, effect, relatives } = endings[action]
-  const dialog = <Action
+  return <Action
     title={`${verb} job ${id}`}
     submit={`${verb} job`}
     isDestructive
     needs={onTube('Delete', tube)}
-    call={(): Call<unknown> =>
-      // Unlike the route for one job, this one leaves a job alone that has ended since the dialog was opened.
-      action === 'delete'
-        ? api('PATCH /jobs', { body: { action, ids: [id] } })
-        : api('POST /jobs/:id/:action', { id, action: action === 'forget' ? 'delete' : action })}
+    reload={reload}
+    call={() => changeJob(job, action === 'forget' ? 'delete' : action)}
     done={() => `${past} job ${id}.`}
     next={() => location.pathname + location.search.replace(/&?job=\d+/, '')}>
     <p>{effect} This cannot be undone.</p>
@@ -136,9 +157,9 @@ function EndJob ({ job, action, isShort }: { job: Job, action: keyof typeof endi
         ? `Its ancestors run without it, and its unfinished descendants are cancelled. ${relatives}`
         : `All unfinished jobs of the flow are cancelled too. ${relatives}`}
     </Notice>}
+    <Facts facts={{ State: job.state }} />
     {body && <BytesView label='Body' bytes={body} />}
   </Action>
-  return <Opener kind='danger' label={`${verb} job ${id}`} dialog={dialog}>{isShort ? verb : `${verb} job`}</Opener>
 }
 
 export function FindJob ({ tube, hrefOf }: { tube: string, hrefOf: (id: number) => string }): VNode {
@@ -159,14 +180,13 @@ export function FindJob ({ tube, hrefOf }: { tube: string, hrefOf: (id: number) 
 }
 
 export function RetryAll ({ tube }: { tube: string }): VNode {
-  const call = ({ limit }: Values, dryRun?: true) =>
-    api('POST /tubes/:tube/kick', { tube, body: { limit: numberOf(limit), dryRun } })
   return <Action
     title={`Retry all failed jobs of ${tube}`}
     submit='Retry'
     needs={onTube('Alter', tube)}
-    call={values => call(values)}
-    preview={values => call(values, true)}
+    preview={({ limit }) => api('POST /tubes/:tube/kick', { tube, body: { limit: numberOf(limit), dryRun: true } })}
+    call={(_values, { count, atMs }) =>
+      api('POST /tubes/:tube/kick', { tube, body: { limit: count, buriedUntil: atMs } })}
     showPreview={({ count }) =>
       <p>
         <strong>{plural(count, 'job')}</strong> will run again. Fix the cause of the failure first.
@@ -176,29 +196,48 @@ export function RetryAll ({ tube }: { tube: string }): VNode {
   </Action>
 }
 
-export function PauseTube ({ name, isPaused, isEmpty }: { name: string, isPaused: boolean, isEmpty: boolean }): VNode {
-  const verb = isPaused ? 'Resume' : 'Pause'
-  const dialog = <Action
+/** @param opened  undefined while the tube has no jobs and no workers */
+export function PauseTube ({ name, opened }: { name: string, opened: Tube | undefined }): VNode {
+  const [tube, reload] = useTube(name, opened)
+  const pause = tube?.pause ?? 'none'
+  // The dialog keeps its verb, so that a second confirmation never does the opposite of the first.
+  const resumes = Boolean(opened?.pauseLeftMs)
+  const verb = resumes ? 'Resume' : 'Pause'
+  return <Action
     title={`${verb} ${name}`}
     submit={verb}
     needs={onTube('Alter', name)}
+    reload={reload}
     call={({ duration, force }) =>
-      isPaused
-        ? api('POST /tubes/:tube/resume', { tube: name })
+      resumes
+        ? api('POST /tubes/:tube/resume', { tube: name, query: seen({ pause }) })
         : api('POST /tubes/:tube/pause', {
           tube: name,
-          query: { force: force === undefined ? undefined : true },
+          query: { force: force === undefined ? undefined : true, ...seen({ pause }) },
           body: { duration }
         })}
-    done={() => isPaused ? 'Workers get jobs again.' : 'The tube is paused.'}>
-    {isPaused
+    done={(_, { duration }) =>
+      resumes ? 'Workers get jobs again.' : `The tube is paused${duration ? ` for ${duration}` : ''}.`}>
+    {pause !== 'none' && <p>
+      The tube is paused {pause === 'timed' ? `for another ${duration(tube!.pauseLeftMs)}` : 'until it is resumed'}.
+    </p>}
+    {resumes
       ? <p>Workers get jobs again at once.</p>
       : <Input
         name='duration'
         label='Duration'
         placeholder='Until it is resumed'
         hint='Workers get no new jobs for this long, such as 10m. Jobs can still be put.' />}
-    {isEmpty && <Checkbox name='force' label='Pause it although it has no jobs and no workers' />}
+    {!resumes && !tube && <Checkbox name='force' label='Pause it although it has no jobs and no workers' />}
   </Action>
-  return <Opener icon={isPaused ? 'play' : 'pause'} dialog={dialog}>{verb}</Opener>
+}
+
+/** Holds a tube for a dialog. A tube that has ceased to exist can still be paused and limited. */
+export function useTube (name: string, opened: Tube | undefined): [Tube | undefined, Reload] {
+  const [isEmpty, setEmpty] = useState(false)
+  const [tube, reload] = useShown(opened, api('GET /tubes/:tube', { tube: name, query: { emptied: true } }), one => one)
+  return [isEmpty ? undefined : tube, async () => {
+    setEmpty(!await reload())
+    return true
+  }]
 }

@@ -15,7 +15,7 @@ import { refreshAll, usePolled } from '../../state/polling.ts'
 import { count, type Known, sum } from '../../text/format.ts'
 import { FindJob, JobActions, RetryAll } from './job-actions.tsx'
 import { byAttention, JobResult, JobState } from './job.tsx'
-import { useSelection } from './selection.tsx'
+import { type JobList, useSelection } from './selection.tsx'
 
 export type CountOf = (state: Job['state']) => Known
 type Filter = { tube: string, state: Tab | undefined, key: string | undefined }
@@ -34,6 +34,8 @@ const tabs = {
 type Tab = Exclude<keyof typeof tabs, 'all'>
 
 const unfinished = ['ready', 'reserved', 'delayed', 'blocked', 'failed'] as const
+/** A search among more jobs is not repeated by itself, because the broker reads all their bodies. */
+const liveJobsMax = 1000
 const keptHint = 'A job that has ended is listed only if it was put with a time to keep it.'
 const emptyHints: Partial<Record<keyof typeof tabs, string>> = {
   failed: 'A job is listed here when it or its child has no attempts left. While it waits for a retry, it is delayed.',
@@ -51,12 +53,13 @@ export function Jobs ({ tube, countOf }: { tube: string, countOf: CountOf }): VN
   const ofKey = usePolled(key ? api('GET /tubes/:tube/keys/:key', { tube, key }) : undefined)
   const countIn: CountOf = key ? state => ofKey.data?.[state] : countOf
   const countOn = (tab: keyof typeof tabs): Known => tab === 'all' ? sum(unfinished, countIn) : countIn(tab)
+  const isLive = (countOn(state ?? 'all') ?? Infinity) <= liveJobsMax
   const choose = (state: string): void => change({ state, cursor: undefined })
   return <Card>
     <AddressForm isFilter onSubmit={() => setTimeout(refreshAll)}>
       <input type='hidden' name='state' value={state ?? ''} />
       <Row>
-        <Input name='text' label='Contains' initial={text} placeholder='Text in the body or last error' />
+        <Input name='text' label='Contains' initial={text} placeholder='Text in the body or last error, or an id' />
         <Input name='key' label='Fairness key' initial={key} placeholder='Any' />
         <div class='actions'>
           <button type='submit' class='button'>
@@ -67,11 +70,11 @@ export function Jobs ({ tube, countOf }: { tube: string, countOf: CountOf }): VN
       </Row>
     </AddressForm>
     <div class='toolbar'>
-      <Segments label='State' options={tabs} value={state ?? 'all'} onChange={choose} countOf={countOn} />
-      {!key && Boolean(countOf('buried')) &&
+      <Segments label='State' options={tabs} value={state ?? 'all'} onChange={choose} countOf={text ? undefined : countOn} />
+      {!key && !text && Boolean(countOf('buried')) &&
         <Opener icon='redo' dialog={<RetryAll tube={tube} />}>Retry all failed</Opener>}
     </div>
-    {text ? <Matches filter={filter} text={text} /> : <Listed filter={filter} />}
+    {text ? <Matches key={isLive} filter={filter} text={text} isLive={isLive} /> : <Listed filter={filter} />}
   </Card>
 }
 
@@ -80,12 +83,14 @@ function Listed ({ filter: { tube, state, key } }: { filter: Filter }): VNode {
   // Without a filter, a backlog in one state must not hide the others.
   const next = state === undefined && key === undefined
   const query = { state, key, ...next ? { next, limit: 25 } : { cursor, limit: 500 }, truncate: excerptBytes }
-  const jobs = usePolled(api('GET /tubes/:tube/jobs', { tube, query }))
+  const list = api('GET /tubes/:tube/jobs', { tube, query })
+  const jobs = usePolled(list)
   return <Loaded from={jobs}>
     {({ items, total, cursor }) =>
       <>
         <JobTable
           items={items}
+          list={list}
           empty={
             <Empty icon='jobs' title={`No ${state ?? 'unfinished'} jobs${total > 0 ? ' on this page' : ''}`}>
               {emptyHints[state ?? 'all'] ?? 'Choose “Put job” to add one.'}
@@ -98,19 +103,20 @@ function Listed ({ filter: { tube, state, key } }: { filter: Filter }): VNode {
   </Loaded>
 }
 
-function Matches ({ filter: { tube, ...search }, text }: { filter: Filter, text: string }): VNode {
+function Matches ({ filter: { tube, ...search }, text, isLive }: { filter: Filter, text: string, isLive: boolean }): VNode {
   const { query: { cursor }, change } = useAddress()
-  const query = { ...search, text, cursor, truncate: excerptBytes }
-  // Fetch the result once instead of polling, because a search makes the broker read many job bodies.
-  const matches = usePolled(api('GET /tubes/:tube/search', { tube, query }), { isConstant: true })
+  const id = /^[1-9]\d{0,14}$/.test(text) ? Number(text) : undefined
+  const list = api('GET /tubes/:tube/search', { tube, query: { ...search, text, id, cursor, truncate: excerptBytes } })
+  const matches = usePolled(list, { isConstant: !isLive })
   return <Loaded from={matches}>
     {({ items, cursor: next }) =>
       <>
         <JobTable
           items={items}
+          list={list}
           empty={
             <Empty icon='search' title={cursor === undefined ? 'No matches' : 'No further matches'}>
-              None of the {search.state ?? 'unfinished'} jobs that were examined contains this text.
+              None of the {search.state ?? 'unfinished'} jobs that were examined has this text or id.
             </Empty>
           } />
         {next !== null && <footer>
@@ -121,10 +127,10 @@ function Matches ({ filter: { tube, ...search }, text }: { filter: Filter, text:
   </Loaded>
 }
 
-function JobTable ({ items, empty }: { items: readonly Job[], empty: VNode }): VNode {
+function JobTable ({ items, list, empty }: { items: readonly Job[], list: JobList, empty: VNode }): VNode {
   const { hrefWith } = useAddress()
   const isDone = items.every(job => job.outcome !== null)
-  const selection = useSelection(items)
+  const selection = useSelection(items, list)
   return <>
     {selection?.toolbar}
     <Table<Job>

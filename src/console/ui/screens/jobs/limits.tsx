@@ -5,8 +5,9 @@ import { Action, onTube, Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Facts } from '../../components/basics.tsx'
 import { Input, numberOf, Row } from '../../components/fields.tsx'
 import { numberColumn, Table } from '../../components/table.tsx'
-import { api } from '../../state/api.ts'
+import { api, seen } from '../../state/api.ts'
 import { count, duration, plural, typedDuration } from '../../text/format.ts'
+import { useTube } from './job-actions.tsx'
 
 const titles = {
   concurrency: 'Concurrency',
@@ -49,7 +50,7 @@ export function Limits ({ name, tube }: { name: string, tube: Tube | undefined }
     <Card
       title='Limits'
       hint='They apply to all workers together.'
-      actions={<Opener dialog={<EditLimits tube={name} limits={limits} />}>Edit limits</Opener>}>
+      actions={<Opener dialog={<EditLimits tube={name} opened={tube} />}>Edit limits</Opener>}>
       {limits === undefined
         ? <Empty icon='jobs' title='No limits'>
           Workers get jobs as fast as they ask. To protect a slow service or to cap each tenant, choose “Edit limits”.
@@ -101,7 +102,9 @@ function Keys ({ tube: { keys, keysAtLimit, busiestKeys, limits } }: { tube: Tub
   </Card>
 }
 
-function EditLimits ({ tube, limits }: { tube: string, limits: TubeLimits | undefined }): VNode {
+function EditLimits ({ tube, opened }: { tube: string, opened: Tube | undefined }): VNode {
+  const [shown, reload] = useTube(tube, opened)
+  const limits = shown?.limits ? withBurst(shown.limits) : undefined
   const field = (name: keyof typeof titles, hint: string, placeholder = 'No limit'): VNode =>
     <Input
       name={name}
@@ -115,9 +118,11 @@ function EditLimits ({ tube, limits }: { tube: string, limits: TubeLimits | unde
     title={`Edit the limits of ${tube}`}
     submit='Save'
     needs={onTube('Alter', tube)}
+    reload={reload}
     call={({ per, keyPer, keyRate, ...numbers }) =>
       api('PUT /tubes/:tube/limits', {
         tube,
+        query: seen({ limits: shown?.limits }),
         body: {
           ...Object.fromEntries(Object.entries(numbers).map(([name, text]) => [name, numberOf(text)])),
           per,

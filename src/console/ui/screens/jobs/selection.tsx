@@ -3,11 +3,18 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Job } from '../../../api/schemas/jobs.ts'
 import { Action, onTube, Opener } from '../../components/action.tsx'
-import { Notice } from '../../components/basics.tsx'
+import { Facts, Notice } from '../../components/basics.tsx'
 import type { Column } from '../../components/table.tsx'
 import { api } from '../../state/api.ts'
+import { useShown } from '../../state/shown.ts'
+import type { Call } from '../../text/command.ts'
 import { plural } from '../../text/format.ts'
 import { isInFlow } from './job-actions.tsx'
+
+/** The request that has loaded a table of jobs. */
+export type JobList = Call<{ readonly items: readonly Job[] }>
+
+const idsShownMax = 50
 
 /** An action with a `state` applies only to the selected jobs in that state. */
 const changes = [
@@ -21,7 +28,7 @@ const isSelectable = ({ state, outcome }: Job): boolean => state !== 'reserved' 
 const keyOf = ({ id, state, attempts, kicks }: Job): string => `${id} ${state} ${attempts} ${kicks}`
 
 /** Returns a table's column of checkboxes and the toolbar above it, or nothing if no job can be selected. */
-export function useSelection (jobs: readonly Job[]): { column: Column<Job>, toolbar: VNode } | undefined {
+export function useSelection (jobs: readonly Job[], list: JobList): { column: Column<Job>, toolbar: VNode } | undefined {
   const [keys, setKeys] = useState<ReadonlySet<string>>(new Set())
   const selectable = jobs.filter(isSelectable)
   if (selectable.length === 0) return undefined
@@ -52,7 +59,7 @@ export function useSelection (jobs: readonly Job[]): { column: Column<Job>, tool
       return chosen.length > 0 && <Opener
         key={verb}
         kind={action === 'delete' ? 'danger' : undefined}
-        dialog={<ChangeJobs change={change} jobs={chosen} />}>
+        dialog={<ChangeJobs change={change} opened={chosen} list={list} />}>
         {verb} {plural(chosen.length, 'job')}
       </Opener>
     })}
@@ -60,15 +67,24 @@ export function useSelection (jobs: readonly Job[]): { column: Column<Job>, tool
   return { column, toolbar }
 }
 
-function ChangeJobs ({ change, jobs }: { change: typeof changes[number], jobs: readonly Job[] }): VNode {
-  const { verb, past, action, state } = change
+/** If it has to ask again, it leaves out the jobs that have changed, as the table's selection does. */
+function ChangeJobs (
+  { change: { verb, past, action }, opened, list }: { change: typeof changes[number], opened: readonly Job[], list: JobList }
+): VNode {
+  const [jobs, reload] = useShown(opened, list, ({ items }) => {
+    const keys = new Set(items.map(keyOf))
+    const unchanged = opened.filter(job => keys.has(keyOf(job)))
+    return unchanged.length > 0 ? unchanged : undefined
+  })
+  const ids = jobs.map(({ id }) => id)
   const isDelete = action === 'delete'
   return <Action
     title={`${verb} ${plural(jobs.length, 'job')}`}
     submit={verb}
     isDestructive={isDelete}
     needs={onTube(isDelete ? 'Delete' : 'Alter', jobs[0]!.tube)}
-    call={() => api('PATCH /jobs', { body: { action, ids: jobs.map(({ id }) => id), state } })}
+    reload={reload}
+    call={() => api('PATCH /jobs', { body: { action, ids, states: jobs.map(({ state }) => state) } })}
     done={({ count }) => `${past} ${plural(count, 'job')}.`}
     warning={({ unchanged: { length } }) =>
       length === 0 ? undefined : `${plural(length, 'job')} had already ended or changed state.`}>
@@ -77,6 +93,7 @@ function ChangeJobs ({ change, jobs }: { change: typeof changes[number], jobs: r
         ? 'No worker will get a deleted job. This cannot be undone.'
         : 'Each job runs as soon as a worker is free.'}
     </p>
+    <Facts facts={{ Jobs: ids.slice(0, idsShownMax).join(', ') + (ids.length > idsShownMax ? ', …' : '') }} />
     {isDelete && jobs.some(isInFlow) && <Notice tone='warning' title='A selected job is part of a flow.'>
       Its unfinished descendants are cancelled too, and so is the rest of a flow that needs it.
     </Notice>}

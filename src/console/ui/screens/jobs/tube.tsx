@@ -46,7 +46,10 @@ export function Tube ({ name, tab = 'jobs' }: { name: string, tab: string | unde
     badges={tube && <Hold tube={tube} />}
     actions={
       <>
-        {(tube || isEmpty) && <PauseTube name={name} isPaused={Boolean(tube?.pauseLeftMs)} isEmpty={isEmpty} />}
+        {(tube || isEmpty) &&
+          <Opener icon={tube?.pauseLeftMs ? 'play' : 'pause'} dialog={<PauseTube name={name} opened={tube} />}>
+            {tube?.pauseLeftMs ? 'Resume' : 'Pause'}
+          </Opener>}
         <Opener kind='primary' icon='plus' dialog={<PutJob tube={name} />}>Put job</Opener>
       </>
     }>

@@ -6,18 +6,19 @@ import { BytesView } from '../../components/bytes.tsx'
 import { Code } from '../../components/code.tsx'
 import { Input, numberOf, Row, Select, TextArea, type Values } from '../../components/fields.tsx'
 import type { Body, Result } from '../../state/api.ts'
-import { textOf } from '../../text/bytes.ts'
+import { rawBytes } from '../../text/bytes.ts'
 import { typedDuration } from '../../text/format.ts'
 import { JobOptions, jobOptionsIn } from '../jobs/job-actions.tsx'
 import { HeadersField, headersIn } from '../messages/produce.tsx'
 import { chosenOverlap, overlapTexts } from './timing.tsx'
 
-export type OfMessages = Result<'GET /topics/:topic/schedules/:name'>
-export type OfJobs = Result<'GET /tubes/:tube/schedules/:name'>
+type OfMessages = Result<'GET /topics/:topic/schedules/:name'>
+type OfJobs = Result<'GET /tubes/:tube/schedules/:name'>
+export type Stored = OfMessages | OfJobs
 
 const childrenShownMax = 20_000
 
-export function Content ({ schedule }: { schedule: OfMessages | OfJobs }): VNode {
+export function Content ({ schedule }: { schedule: Stored }): VNode {
   if ('body' in schedule) {
     const children = JSON.stringify(schedule.children, undefined, 2)
     const isCut = children.length > childrenShownMax
@@ -36,40 +37,70 @@ export function Content ({ schedule }: { schedule: OfMessages | OfJobs }): VNode
   </>
 }
 
-export function MessageFields ({ schedule }: { schedule: OfMessages | undefined }): VNode {
+export function MessageFields ({ schedule }: { schedule?: OfMessages }): VNode {
   return <>
     <Row>
-      <TextArea name='value' label='Value' rows={2} initial={inField(schedule?.value)} />
-      <HeadersField initial={schedule && headerLines(schedule)} />
+      <BytesField name='value' label='Value' bytes={schedule?.value} />
+      <HeadersField initial={schedule?.headers.map(headerLine).join('\n')} />
     </Row>
     <Row>
-      <Input name='key' label='Key' placeholder='None' initial={inField(schedule?.key, '')} />
+      <BytesField name='key' label='Key' bytes={schedule?.key} />
       {schedule === undefined &&
         <Input name='partition' label='Partition' type='number' min={0} placeholder='by key' />}
     </Row>
   </>
 }
 
-export function messageIn (
-  values: Values,
-  schedule: OfMessages | undefined
-): Body<'PUT /topics/:topic/schedules/:name'> {
+export function messageIn (values: Values): Body<'PUT /topics/:topic/schedules/:name'> {
+  return { key: values.key, value: values.value, headers: headersIn(values), partition: numberOf(values.partition) }
+}
+
+export function editedMessageIn (values: Values, { headers }: OfMessages): Body<'PATCH /topics/:topic/schedules/:name'> {
+  const lines = (values.headers ?? '').split('\n').filter(line => line.trim() !== '')
+  const stored = new Map(headers.map(header => [headerLine(header), header]))
   return {
-    key: edited(values.key, schedule?.key, ''),
-    value: edited(values.value, schedule?.value),
-    headers: schedule !== undefined && values.headers === headerLines(schedule)
-      ? schedule.headers.map(({ name, value }) => ({ name, value: unchanged(value) }))
-      : headersIn(values),
-    partition: schedule?.partition ?? numberOf(values.partition)
+    key: values.key,
+    value: values.value ?? '',
+    headers: lines.map(line => {
+      // A stored name may contain a colon, so its line cannot be parsed.
+      const header = stored.get(line)
+      const { name, value } = header ? { ...header, value: headerText(header.value) } : headersIn({ headers: line })![0]!
+      return { name, value: headerValue(value) }
+    })
   }
 }
 
-export function JobFields ({ schedule }: { schedule: OfJobs | undefined }): VNode {
+const headerLine = ({ name, value }: OfMessages['headers'][number]): string =>
+  `${name.replace(/[\r\n]/g, ' ')}: ${headerText(value)}`
+
+/** A value that a line cannot hold is written in brackets, from which {@link headerValue} restores its bytes. */
+function headerText (value: Bytes | null): string {
+  if (value === null) return '‹null›'
+  if (value.text !== undefined && !/^[\s‹]|\s$|\p{Cc}/u.test(value.text)) return value.text
+  return `‹base64 ${value.base64 ?? btoa(Array.from(rawBytes(value), byte => String.fromCharCode(byte)).join(''))}›`
+}
+
+function headerValue (text: string): string | { base64: string } | null {
+  const [, base64] = /^‹base64 (.*)›$/.exec(text) ?? []
+  return text === '‹null›' ? null : base64 === undefined ? text : { base64 }
+}
+
+/** Bytes that are not text get no field, because typing in it would damage them. */
+function BytesField ({ bytes, ...field }: { name: string, label: string, bytes: Bytes | null | undefined, hint?: string | undefined }): VNode {
+  if (bytes && bytes.text === undefined) return <p class='muted'>The {field.name} is binary, and stays as it is.</p>
+  const initial = bytes?.text ?? ''
+  return field.name === 'key' && !/[\r\n]/.test(initial)
+    ? <Input {...field} placeholder='None' initial={initial} />
+    : <TextArea {...field} rows={2} initial={initial} />
+}
+
+export function JobFields ({ schedule }: { schedule?: OfJobs }): VNode {
   const hint = schedule?.children.length ? 'The children of this job stay as they are.' : undefined
   return <>
     <Row>
-      <TextArea name='body' label='Body' rows={2} initial={inField(schedule?.body)} hint={hint} />
+      <BytesField name='body' label='Body' bytes={schedule?.body} hint={hint} />
       <Select
+        key={schedule && chosenOverlap(schedule)}
         name='overlap'
         label='If the last job is unfinished'
         initial={schedule && chosenOverlap(schedule)}
@@ -86,27 +117,6 @@ export function JobFields ({ schedule }: { schedule: OfJobs | undefined }): VNod
   </>
 }
 
-export function jobIn (values: Values, schedule: OfJobs | undefined): Body<'PUT /tubes/:tube/schedules/:name'> {
-  return {
-    ...jobOptionsIn(values),
-    body: edited(values.body, schedule?.body) ?? undefined,
-    overlap: (values.overlap || undefined) as OfJobs['overlap'] | undefined,
-    ...schedule?.onChildFailure && { children: [...schedule.children], onChildFailure: schedule.onChildFailure }
-  }
+export function jobIn (values: Values) {
+  return { ...jobOptionsIn(values), body: values.body, overlap: values.overlap as OfJobs['overlap'] | undefined }
 }
-
-/** Returns bytes as the text that a form field would hold, in which each line break becomes `lineBreak`. */
-const inField = (bytes: Bytes | null | undefined, lineBreak = '\n'): string =>
-  bytes ? textOf(bytes).replace(/\r\n?|\n/g, lineBreak) : ''
-
-const headerLines = ({ headers }: OfMessages): string =>
-  headers.map(({ name, value }) => `${name}: ${inField(value, ' ')}`).join('\n')
-
-const unchanged = (bytes: Bytes | null) => bytes && (bytes.text ?? { base64: bytes.base64! })
-
-/**
- * Returns the typed text if the user changed the field. Otherwise returns the original bytes, because passing them
- * through a text field could corrupt them.
- */
-const edited = (typed: string | undefined, stored: Bytes | null | undefined, lineBreak?: string) =>
-  stored !== undefined && (typed ?? '') === inField(stored, lineBreak) ? unchanged(stored) : typed

@@ -12,8 +12,8 @@ import { usePolled } from '../../state/polling.ts'
 import { useSearchedList } from '../../state/search.ts'
 import { bytes, count, duration } from '../../text/format.ts'
 import { LastRun, RunState } from './last-run.tsx'
-import { ControlSchedule, DeleteSchedule, SetSchedule, type Target } from './schedule-actions.tsx'
-import { Content, type OfJobs, type OfMessages } from './schedule-content.tsx'
+import { ControlSchedule, CreateSchedule, DeleteSchedule, EditSchedule, readSchedule, type Target } from './schedule-actions.tsx'
+import { Content } from './schedule-content.tsx'
 import { chosenOverlap, missedTexts, overlapTexts, Runs, timingText } from './timing.tsx'
 
 /** A run is shown as late only after this long, because the browser's clock may differ from the brokers'. */
@@ -24,6 +24,8 @@ const polledBytesMax = 2 ** 20
 /** Returns a unique key for a schedule. Its name alone is unique only within one partition or tube. */
 const keyOf = ({ topic, tube, partition, name }: Schedule): string =>
   `${topic ?? encodeURIComponent(tube!)}:${partition ?? ''}:${name}`
+
+const awaitsLastRun = ({ overlap, lastRun }: Schedule): boolean => overlap === 'wait' && lastRun?.verdict === 'pending'
 
 export function AllSchedules (): VNode {
   return <Page title='Schedules' about='A schedule sends a message or puts a job at recurring times.'>
@@ -42,11 +44,12 @@ export function Schedules ({ of }: { of?: Target }): VNode {
   )
   const opened = list.data?.items.find(schedule => keyOf(schedule) === query.schedule)
   // Measure lateness from when the list was loaded, not from now, so that old data does not make a run look late.
-  const lateMs = ({ nextRuns: [next] }: Schedule): number => list.loadedMs! - (next?.atMs ?? Infinity)
+  const lateMs = ({ isPaused, nextRuns: [next] }: Schedule): number =>
+    isPaused ? 0 : list.loadedMs! - (next?.atMs ?? Infinity)
   return <Card>
     <div class='toolbar'>
       <Filter label='Filter schedules' />
-      <Opener kind={of ? undefined : 'primary'} icon='plus' dialog={<SetSchedule target={of} />}>
+      <Opener kind={of ? undefined : 'primary'} icon='plus' dialog={<CreateSchedule target={of} />}>
         Create schedule
       </Opener>
     </div>
@@ -82,9 +85,11 @@ export function Schedules ({ of }: { of?: Target }): VNode {
               ? <Badge tone='bad'>suspended</Badge>
               : row.isPaused
               ? <Badge tone='warning'>paused</Badge>
-              : lateMs(row) >= lateMsMin
-              ? <Badge tone='bad'>{duration(lateMs(row))} late</Badge>
-              : row.nextRuns[0]?.localTime
+              : lateMs(row) < lateMsMin
+              ? row.nextRuns[0]?.localTime
+              : awaitsLastRun(row)
+              ? <Badge tone='warning'>after the last run</Badge>
+              : <Badge tone='bad'>{duration(lateMs(row))} late</Badge>
         },
         {
           title: 'Last run',
@@ -98,7 +103,7 @@ export function Schedules ({ of }: { of?: Target }): VNode {
         },
         numberColumn('Dropped', row => row.droppedTicks, { width: 100, isMinor: true })
       ]} />
-    {opened && <ScheduleDrawer schedule={opened} isLate={lateMs(opened) >= lateMsMin} />}
+    {opened && <ScheduleDrawer schedule={opened} isLate={lateMs(opened) >= lateMsMin && !awaitsLastRun(opened)} />}
   </Card>
 }
 
@@ -110,20 +115,16 @@ function TargetLink ({ schedule: { topic, tube } }: { schedule: Schedule }): VNo
 }
 
 function ScheduleDrawer ({ schedule, isLate }: { schedule: Schedule, isLate: boolean }): VNode {
-  const { name, topic, partition, tube, isPaused, owner, suspension } = schedule
-  const stored = usePolled<OfMessages | OfJobs>(
-    topic === null
-      ? api('GET /tubes/:tube/schedules/:name', { tube: tube!, name })
-      : api('GET /topics/:topic/schedules/:name', { topic, name, query: { partition: partition! } }),
-    { isBackground: true, isConstant: schedule.bytes > polledBytesMax }
-  )
-  const buttons = <>
-    {stored.data && <Opener dialog={<SetSchedule schedule={stored.data} />}>Edit</Opener>}
-    <Opener dialog={<ControlSchedule schedule={schedule} action='trigger' />}>Run now</Opener>
-    <Opener dialog={<ControlSchedule schedule={schedule} action={isPaused ? 'resume' : 'pause'} />}>
+  const { name, partition, tube, isPaused, owner, suspension } = schedule
+  const stored = usePolled(readSchedule(schedule), { isBackground: true, isConstant: schedule.bytes > polledBytesMax })
+  const opened = stored.data ?? schedule
+  const buttons = (stored.data ?? stored.problem) && <>
+    {stored.data && <Opener dialog={<EditSchedule opened={stored.data} />}>Edit</Opener>}
+    <Opener dialog={<ControlSchedule opened={opened} action='trigger' />}>Run now</Opener>
+    <Opener dialog={<ControlSchedule opened={opened} action={isPaused ? 'resume' : 'pause'} />}>
       {isPaused ? 'Resume' : 'Pause'}
     </Opener>
-    <Opener kind='danger' dialog={<DeleteSchedule schedule={schedule} />}>Delete</Opener>
+    <Opener kind='danger' dialog={<DeleteSchedule opened={opened} />}>Delete</Opener>
   </>
   return <Drawer title={`Schedule ${name}`} parameter='schedule' footer={buttons}>
     {suspension !== null && <Notice tone='bad' title='The schedule is suspended.'>

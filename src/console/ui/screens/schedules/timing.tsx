@@ -38,14 +38,16 @@ export function timingIn ({ cron, timeZone, every, offset, window, missed }: Val
   return { cron, timeZone, every, offset, window, missed: missed as Schedule['missed'] }
 }
 
-export function TimingFields ({ schedule, values }: { schedule: Schedule | undefined, values: Values }): VNode {
-  const repeat = values.repeat ?? (schedule?.everyMs ? 'every' : 'cron')
+export function TimingFields ({ schedule, values }: { schedule?: Schedule, values: Values }): VNode {
+  const stored = schedule?.everyMs ? 'every' : 'cron'
+  const { repeat = stored } = values
   return <>
     <Row>
       <Select
+        key={stored}
         name='repeat'
         label='Repeat'
-        initial={repeat}
+        initial={stored}
         options={[['cron', 'By cron'], ['every', 'At an interval']]} />
       {repeat === 'cron' && <>
         <Input
@@ -84,7 +86,7 @@ export function TimingFields ({ schedule, values }: { schedule: Schedule | undef
         initial={typedDuration(schedule?.windowMs)}
         placeholder='1m'
         hint='After an outage, a missed run is made up if it is less late than this.' />
-      <Select name='missed' label='Older runs' initial={schedule?.missed} options={Object.entries(missedTexts)} />
+      <Select key={schedule?.missed} name='missed' label='Older runs' initial={schedule?.missed} options={Object.entries(missedTexts)} />
     </Row>
   </>
 }
