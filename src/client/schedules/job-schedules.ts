@@ -104,7 +104,11 @@ export class JobSchedules {
 
   /** Like {@link find}, but also returns the version for a {@link Condition}. */
   async read (name: string, tube: string): Promise<{ schedule: FullJobSchedule, version: string } | undefined> {
-    const { schedules, template, version } = await this.#request(scheduleControl, 'Read', { name, tube, action: 'show' })
+    const { schedules, template, version } = await this.#request(scheduleControl, 'Read', {
+      name,
+      tube,
+      action: 'show'
+    })
     if (template === null) return undefined
     const { onChildFailure } = template
     const descendants = template.descendants.map(job => ({ ...jobOf(job), delayMs: job.delayMs, parent: job.parent }))

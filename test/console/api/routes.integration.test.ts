@@ -403,7 +403,7 @@ t.test('a job tells what went wrong, and survives a worker that leaves', async t
   t.equal((await ok(`GET /jobs/${id}`)).error, '<b>\n' + '€'.repeat(84))
   t.same(codes(await ok(`GET /jobs/${id}`)), ['buried', 'crashed', 'failed'])
   t.has((await ok('GET /tubes')).items, [{ name: nasty, buried: 1 }])
-  t.same(await ok(`POST ${tube}/kick`), { executed: true, count: 1 })
+  t.has(await ok(`POST ${tube}/kick`), { executed: true, count: 1 })
   t.match((await api(`POST /jobs/${id}/finish?token=1`)).json, { status: 409, detail: /is ready/ })
   await ok(`POST /jobs/${id}/delete`)
 

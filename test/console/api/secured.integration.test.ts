@@ -12,6 +12,27 @@ const admin = { ca: folder.ca, auth: `admin:${folder.adminPassword}` }
 const api = apiOf(address, admin)
 const ok = okOf(api)
 
+t.test('an edit keeps the owner of a schedule, unless the editor would send content with its rights', async t => {
+  const logIn = async (name: string) => {
+    await ok(`PUT /users/${name}`, { password: 'a long password' })
+    const right = { operation: 'All', resourceType: 'Topic', resourceName: ':tube:owned' }
+    await ok('POST /acls', { acls: [{ principal: `User:${name}`, ...right }] })
+    const user = apiOf(address, { ca: folder.ca, auth: `${name}:a long password` })
+    await until(async () => (await user('GET /tubes/owned/schedules')).status === 200)
+    return okOf(user)
+  }
+  const [shop, anna, path] = [await logIn('shop'), await logIn('anna'), '/tubes/owned/schedules/report']
+  await shop(`PUT ${path}`, { cron: '@yearly', body: 'all' })
+  t.has(await anna(`PATCH ${path}`, { cron: '@monthly', priority: 1 }), { owner: 'User:shop' })
+  t.has(await ok(`PATCH ${path}`, { body: 'some' }), { owner: 'User:shop' }, 'a super user gains nothing')
+  t.has(await anna(`PATCH ${path}`, { body: 'mine' }), { owner: 'User:anna' })
+  await ok('DELETE /users/anna')
+  await until(async () => (await shop(`GET ${path}`)).suspension !== null)
+  t.has(await shop(`PATCH ${path}`, {}), { owner: 'User:shop', suspension: null })
+  await ok(`DELETE ${path}`)
+  await ok('DELETE /users/shop')
+})
+
 t.test('a user gets what the ACLs allow, and learns which right is missing', async t => {
   await ok('POST /topics', { name: 'orders', partitions: 3, replicas: 3 })
   await ok('POST /topics', { name: 'secret', partitions: 3, replicas: 1 })

@@ -161,8 +161,8 @@ const tasks: Record<string, Task> = {
     await tab.control('<b>leap').click()
     await tab.control('Edit').click()
     t.equal(await tab.action.getByLabel('Body').inputValue(), 'all\n')
-    await tab.fill({ Cron: '0 8 29 2 *', 'Type the name to confirm': '<b>leap' })
-    await tab.submit('Replace')
+    await tab.fill({ Cron: '0 8 29 2 *' })
+    await tab.submit('Save')
     const timing = {
       cron: '0 8 29 2 *',
       timeZone: 'Asia/Tokyo',
@@ -312,8 +312,9 @@ const tasks: Record<string, Task> = {
     await page.getByLabel('Select all listed jobs').check()
     await tab.control('Delete 2 jobs').click()
     const running = (await queue.reserve('posts', { timeout: '90s' }))!
+    tab.expectError(/status of 409 .*\/jobs$/)
+    await tab.confirmChanged('Delete')
     await tab.submit('Delete')
-    await page.getByText('1 job had already ended or changed state.').waitFor()
     t.equal((await queue.peek(running.id))?.state, 'reserved')
     t.equal(await queue.peek(running.id === taken ? delayed : taken), undefined)
   },
@@ -331,8 +332,8 @@ const tasks: Record<string, Task> = {
     await tab.control('Ready 1').waitFor()
     await tab.control(`Delete job ${id}`).click()
     await queue.complete((await queue.reserve('payslips', { timeout: '90s' }))!, 'paid')
-    tab.expectError(/status of 409 .*\/jobs$/)
-    await t.rejects(tab.submit('Delete job'), /already completed/)
+    tab.expectError(/status of 409 .*\/delete\?/)
+    t.match(await tab.confirmChanged('Delete job'), /record and result are removed/)
     await page.keyboard.press('Escape')
     await tab.control('Done 1').click()
     await tab.control('for march').click()
@@ -341,6 +342,38 @@ const tasks: Record<string, Task> = {
     await tab.control(`Delete job ${id}`, drawer).click()
     await tab.submit('Delete job')
     t.not(await queue.put('payslips', 'corrected', once), id)
+  },
+
+  async 'searches the waiting jobs while a worker finishes the matches' (t, { tab, queue }) {
+    const { page } = tab
+    const [, other] = [await queue.put('letters', 'for anna'), await queue.put('letters', 'for ben')]
+    await tab.visit('/ui/jobs/letters?state=ready&text=anna')
+    await tab.control('for anna').waitFor()
+    await queue.complete((await queue.reserve('letters', { timeout: '90s' }))!)
+    await page.getByText('No matches').waitFor()
+    await page.getByLabel('Contains').fill(` ${other} `)
+    await tab.control('Ready').click()
+    await tab.control('for ben').waitFor()
+    await tab.control('Jobs', page.getByRole('main')).last().click()
+    await tab.control('Ready 1').waitFor()
+    t.equal(await page.getByLabel('Contains').inputValue(), '')
+  },
+
+  async 'sees no alarm for a paused schedule whose runs wait' (t, { tab, queue }) {
+    await queue.setSchedule('resting', { topic: 'rest', body: '' }, { every: '1s', overlap: 'wait' })
+    await queue.pauseSchedule('resting')
+    // The first run is long overdue, as after a pause of some length.
+    await tab.page.route('**/tubes/rest/schedules', async route => {
+      const json = await (await route.fetch()).json()
+      json.items[0].nextRuns[0].atMs -= 3_600_000
+      await route.fulfill({ json })
+    })
+    await tab.visit('/ui/jobs/rest/schedules')
+    await tab.control('resting').click()
+    await tab.page.getByText('Next runs if it is resumed').waitFor()
+    t.notMatch(await tab.page.locator('body').innerText(), /overdue|\d \w+ late/)
+    await tab.page.unrouteAll({ behavior: 'wait' })
+    await queue.deleteSchedule('resting')
   },
 
   async 'retries a job' (t, { tab, queue, buryJob }) {

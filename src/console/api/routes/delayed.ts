@@ -157,7 +157,11 @@ const show = ({ id, ownId, due, foundIn, ...message }: DelayedMessage): schemas.
   dueMs: due?.getTime() ?? null
 })
 
-async function namesakes ({ dependencies: { delayed: { messages } } }: RouteContext, known: KnownTopic, delayName: string) {
+async function namesakes (
+  { dependencies: { delayed: { messages } } }: RouteContext,
+  known: KnownTopic,
+  delayName: string
+) {
   const { topic, found, unsearched, failure } = await messages.search.find(known, delayName)
   if (unsearched.length > 0) throw failure
   const all = await Promise.all(found.map(partition => messages.requestIn(topic, partition, 'query', { delayName })))

@@ -149,7 +149,9 @@ export const jobRoutes = [
     await explainDenial(context, 'Alter', 'tube', tube)
     const pause = await seenPause(context, tube, seen)
     if (duration === 0 && pause === 'none') {
-      throw invalid('body.duration: 0 would not pause the tube; give a time such as 10m, or none to pause until it is resumed')
+      throw invalid(
+        'body.duration: 0 would not pause the tube; give a time such as 10m, or none to pause until it is resumed'
+      )
     }
     const isKnown = force || await isKnownTube(context.jobs, tube)
     if (!isKnown || !await context.jobs.pause(tube, duration ?? Infinity, pause)) {

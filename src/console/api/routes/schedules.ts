@@ -147,7 +147,13 @@ export const scheduleRoutes = [
     const fields = fieldsFrom(({ field }) => job[field], null)
     const retrying = { retries: job.retries ?? null, backOffMs: job.backOffMs ?? null }
     const options = { priority, ttrMs, ...fields, ...retrying, onChildFailure: flow?.onChildFailure ?? null }
-    return { ...show(schedule), version, body: showBytes(body, query), ...options, children: childTrees(job, showChild) }
+    return {
+      ...show(schedule),
+      version,
+      body: showBytes(body, query),
+      ...options,
+      children: childTrees(job, showChild)
+    }
   }),
 
   route(schemas.deleteTubeSchedule, async (context, { params, query }) => {
@@ -155,11 +161,19 @@ export const scheduleRoutes = [
   }),
 
   route(schemas.pauseTubeSchedule, async (context, { params, query }) => {
-    await inTube(context, params, (name, tube) => context.jobs.schedules.setPaused(name, true, tube, conditionOf(query)))
+    await inTube(
+      context,
+      params,
+      (name, tube) => context.jobs.schedules.setPaused(name, true, tube, conditionOf(query))
+    )
   }),
 
   route(schemas.resumeTubeSchedule, async (context, { params, query }) => {
-    await inTube(context, params, (name, tube) => context.jobs.schedules.setPaused(name, false, tube, conditionOf(query)))
+    await inTube(
+      context,
+      params,
+      (name, tube) => context.jobs.schedules.setPaused(name, false, tube, conditionOf(query))
+    )
   }),
 
   route(schemas.triggerTubeSchedule, async (context, { params, query }) => {
@@ -183,7 +197,9 @@ function editOf (
   { schedule, version }: { schedule: Schedule | JobSchedule, version: string },
   query: Parameters<typeof conditionOf>[0]
 ): Condition {
-  if (version !== (conditionOf(query).ifVersion ?? version)) throw changedMeanwhile('the schedule has changed since it was read')
+  if (version !== (conditionOf(query).ifVersion ?? version)) {
+    throw changedMeanwhile('the schedule has changed since it was read')
+  }
   return { ifVersion: version, keepsOwner: schedule.suspension === undefined }
 }
 

@@ -77,7 +77,8 @@ const pausing = 'Runs that fall into the pause are skipped. A schedule that is s
 const triggering = 'It runs even if it is paused or its last job is unfinished. Its timing stays.'
 const asSeen = { seen: seen("the schedule's `version`, or null to create it and replace nothing") }
 const version = doc(v.string(), 'It changes with the timing, the owner and the content, but not with a run or a pause.')
-const editing = 'A field that is left out stays as it is, and null restores its default. The owner stays too. However, ' +
+const editing =
+  'A field that is left out stays as it is, and null restores its default. The owner stays too. However, ' +
   'you become the owner of a suspended schedule, or if you change its content and are no super user.'
 
 /** Turns the fields that set something into those that edit it. */
@@ -228,7 +229,11 @@ export const editTubeSchedule = endpoint({
   description: `${editing} The children of its job stay.`,
   right: 'Read and Write on every tube',
   body: v.strictObject(
-    edits({ ...timing, overlap: v.optional(overlap), ...v.omit(v.object(flowJob), ['tube', 'delay', 'children']).entries })
+    edits({
+      ...timing,
+      overlap: v.optional(overlap),
+      ...v.omit(v.object(flowJob), ['tube', 'delay', 'children']).entries
+    })
   ),
   response: schedule
 })

@@ -220,8 +220,13 @@ function Namesakes ({ topic, name, id }: { topic: string, name: string, id: stri
 function Actions ({ topic, message }: { topic: string, message: DelayedMessage }): VNode {
   const verb = message.state === 'held' ? 'Release' : 'Reschedule'
   return <>
-    <Opener label={`${verb} ${message.id}`} dialog={<Change topic={topic} opened={message} verb={verb} />}>{verb}</Opener>
-    <Opener kind='danger' label={`Cancel ${message.id}`} dialog={<Change topic={topic} opened={message} verb='Cancel' />}>
+    <Opener label={`${verb} ${message.id}`} dialog={<Change topic={topic} opened={message} verb={verb} />}>
+      {verb}
+    </Opener>
+    <Opener
+      kind='danger'
+      label={`Cancel ${message.id}`}
+      dialog={<Change topic={topic} opened={message} verb='Cancel' />}>
       Cancel
     </Opener>
   </>

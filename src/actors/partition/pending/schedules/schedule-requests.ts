@@ -20,13 +20,7 @@ import { denialText, scheduleExistsText, scheduleTubes } from '../../../../proto
 import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
 import { ReadIndexQueue } from '../../../../replication/replica/read-index-queue.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
-import type {
-  ListSchedules,
-  RunTemplate,
-  ScheduleRequest,
-  SchedulesFound,
-  SeenSchedule
-} from '../../messages.ts'
+import type { ListSchedules, RunTemplate, ScheduleRequest, SchedulesFound, SeenSchedule } from '../../messages.ts'
 import { readBodies, type SlotBodies } from '../slot-bodies.ts'
 import { cronTickWork, type ScheduleDependencies } from './dependencies.ts'
 import type { Receipts } from './receipts.ts'
@@ -264,7 +258,9 @@ export class ScheduleRequests {
     if (request.kind === 'delete-schedule') return this.#changes.delete(call, schedule)
     const { action } = request
     if (action === 'pause' || action === 'resume') return this.#changes.setPaused(call, schedule, action === 'pause')
-    const template = action === 'find' ? undefined : this.#dependencies.runs.templateOf(this.#table.slotOf(schedule), payload)
+    const template = action === 'find'
+      ? undefined
+      : this.#dependencies.runs.templateOf(this.#table.slotOf(schedule), payload)
     const denial = template && this.#flowDenial(request, template)
     if (denial !== undefined) return denial
     if (action === 'trigger') return this.#changes.trigger(call, schedule, payload)

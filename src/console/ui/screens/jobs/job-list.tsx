@@ -70,7 +70,12 @@ export function Jobs ({ tube, countOf }: { tube: string, countOf: CountOf }): VN
       </Row>
     </AddressForm>
     <div class='toolbar'>
-      <Segments label='State' options={tabs} value={state ?? 'all'} onChange={choose} countOf={text ? undefined : countOn} />
+      <Segments
+        label='State'
+        options={tabs}
+        value={state ?? 'all'}
+        onChange={choose}
+        countOf={text ? undefined : countOn} />
       {!key && !text && Boolean(countOf('buried')) &&
         <Opener icon='redo' dialog={<RetryAll tube={tube} />}>Retry all failed</Opener>}
     </div>
@@ -103,7 +108,9 @@ function Listed ({ filter: { tube, state, key } }: { filter: Filter }): VNode {
   </Loaded>
 }
 
-function Matches ({ filter: { tube, ...search }, text, isLive }: { filter: Filter, text: string, isLive: boolean }): VNode {
+function Matches (
+  { filter: { tube, ...search }, text, isLive }: { filter: Filter, text: string, isLive: boolean }
+): VNode {
   const { query: { cursor }, change } = useAddress()
   const id = /^[1-9]\d{0,14}$/.test(text) ? Number(text) : undefined
   const list = api('GET /tubes/:tube/search', { tube, query: { ...search, text, id, cursor, truncate: excerptBytes } })

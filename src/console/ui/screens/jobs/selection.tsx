@@ -28,7 +28,10 @@ const isSelectable = ({ state, outcome }: Job): boolean => state !== 'reserved' 
 const keyOf = ({ id, state, attempts, kicks }: Job): string => `${id} ${state} ${attempts} ${kicks}`
 
 /** Returns a table's column of checkboxes and the toolbar above it, or nothing if no job can be selected. */
-export function useSelection (jobs: readonly Job[], list: JobList): { column: Column<Job>, toolbar: VNode } | undefined {
+export function useSelection (
+  jobs: readonly Job[],
+  list: JobList
+): { column: Column<Job>, toolbar: VNode } | undefined {
   const [keys, setKeys] = useState<ReadonlySet<string>>(new Set())
   const selectable = jobs.filter(isSelectable)
   if (selectable.length === 0) return undefined
@@ -69,7 +72,11 @@ export function useSelection (jobs: readonly Job[], list: JobList): { column: Co
 
 /** If it has to ask again, it leaves out the jobs that have changed, as the table's selection does. */
 function ChangeJobs (
-  { change: { verb, past, action }, opened, list }: { change: typeof changes[number], opened: readonly Job[], list: JobList }
+  { change: { verb, past, action }, opened, list }: {
+    change: typeof changes[number]
+    opened: readonly Job[]
+    list: JobList
+  }
 ): VNode {
   const [jobs, reload] = useShown(opened, list, ({ items }) => {
     const keys = new Set(items.map(keyOf))

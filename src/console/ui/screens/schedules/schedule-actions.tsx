@@ -8,7 +8,15 @@ import { api, seen } from '../../state/api.ts'
 import { useMe } from '../../state/me.ts'
 import { useShown } from '../../state/shown.ts'
 import type { Call } from '../../text/command.ts'
-import { Content, editedMessageIn, JobFields, jobIn, MessageFields, messageIn, type Stored } from './schedule-content.tsx'
+import {
+  Content,
+  editedMessageIn,
+  JobFields,
+  jobIn,
+  MessageFields,
+  messageIn,
+  type Stored
+} from './schedule-content.tsx'
 import { Runs, TimingFields, timingIn, timingText } from './timing.tsx'
 
 /** The topic or tube to which a schedule sends a message or a job each time it runs. */
@@ -150,7 +158,11 @@ export function ControlSchedule ({ opened, action }: { opened: Shown, action: ke
     call={() =>
       topic === null
         ? api(`POST /tubes/:tube/schedules/:name/${action}`, { tube: tube!, name, query })
-        : api(`POST /topics/:topic/schedules/:name/${action}`, { topic, name, query: { ...query, partition: partition! } })}
+        : api(`POST /topics/:topic/schedules/:name/${action}`, {
+          topic,
+          name,
+          query: { ...query, partition: partition! }
+        })}
     done={() => `${done} ${name}.`}>
     <p>{effect}</p>
     <Summary schedule={schedule} />

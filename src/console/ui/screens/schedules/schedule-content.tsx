@@ -55,7 +55,10 @@ export function messageIn (values: Values): Body<'PUT /topics/:topic/schedules/:
   return { key: values.key, value: values.value, headers: headersIn(values), partition: numberOf(values.partition) }
 }
 
-export function editedMessageIn (values: Values, { headers }: OfMessages): Body<'PATCH /topics/:topic/schedules/:name'> {
+export function editedMessageIn (
+  values: Values,
+  { headers }: OfMessages
+): Body<'PATCH /topics/:topic/schedules/:name'> {
   const lines = (values.headers ?? '').split('\n').filter(line => line.trim() !== '')
   const stored = new Map(headers.map(header => [headerLine(header), header]))
   return {
@@ -64,7 +67,9 @@ export function editedMessageIn (values: Values, { headers }: OfMessages): Body<
     headers: lines.map(line => {
       // A stored name may contain a colon, so its line cannot be parsed.
       const header = stored.get(line)
-      const { name, value } = header ? { ...header, value: headerText(header.value) } : headersIn({ headers: line })![0]!
+      const { name, value } = header
+        ? { ...header, value: headerText(header.value) }
+        : headersIn({ headers: line })![0]!
       return { name, value: headerValue(value) }
     })
   }
@@ -86,7 +91,9 @@ function headerValue (text: string): string | { base64: string } | null {
 }
 
 /** Bytes that are not text get no field, because typing in it would damage them. */
-function BytesField ({ bytes, ...field }: { name: string, label: string, bytes: Bytes | null | undefined, hint?: string | undefined }): VNode {
+function BytesField (
+  { bytes, ...field }: { name: string, label: string, bytes: Bytes | null | undefined, hint?: string | undefined }
+): VNode {
   if (bytes && bytes.text === undefined) return <p class='muted'>The {field.name} is binary, and stays as it is.</p>
   const initial = bytes?.text ?? ''
   return field.name === 'key' && !/[\r\n]/.test(initial)

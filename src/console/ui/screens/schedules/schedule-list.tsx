@@ -12,7 +12,14 @@ import { usePolled } from '../../state/polling.ts'
 import { useSearchedList } from '../../state/search.ts'
 import { bytes, count, duration } from '../../text/format.ts'
 import { LastRun, RunState } from './last-run.tsx'
-import { ControlSchedule, CreateSchedule, DeleteSchedule, EditSchedule, readSchedule, type Target } from './schedule-actions.tsx'
+import {
+  ControlSchedule,
+  CreateSchedule,
+  DeleteSchedule,
+  EditSchedule,
+  readSchedule,
+  type Target
+} from './schedule-actions.tsx'
 import { Content } from './schedule-content.tsx'
 import { chosenOverlap, missedTexts, overlapTexts, Runs, timingText } from './timing.tsx'
 

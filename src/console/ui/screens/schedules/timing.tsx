@@ -86,7 +86,12 @@ export function TimingFields ({ schedule, values }: { schedule?: Schedule, value
         initial={typedDuration(schedule?.windowMs)}
         placeholder='1m'
         hint='After an outage, a missed run is made up if it is less late than this.' />
-      <Select key={schedule?.missed} name='missed' label='Older runs' initial={schedule?.missed} options={Object.entries(missedTexts)} />
+      <Select
+        key={schedule?.missed}
+        name='missed'
+        label='Older runs'
+        initial={schedule?.missed}
+        options={Object.entries(missedTexts)} />
     </Row>
   </>
 }
