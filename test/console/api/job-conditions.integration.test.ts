@@ -85,8 +85,8 @@ t.test('an edit of a schedule changes only the fields that it names', async t =>
   await ok(`PUT ${path}`, { cron: '@yearly', timeZone: 'Asia/Tokyo', ...options, children: [{ tube: 'part' }] })
   const read = async () => ({ ...await ok(`GET ${path}`), version: 0, nextRuns: 0, bytes: 0 })
   const before = await read()
-  await ok(`PATCH ${path}`, { cron: '@monthly' })
-  t.same(await read(), { ...before, cron: '@monthly' })
+  await ok(`PATCH ${path}`, { cron: '0 0 1 * *' })
+  t.same(await read(), { ...before, cron: '0 0 1 * *' })
   await ok(`PATCH ${path}`, { every: '1d', priority: null, keep: null })
   const interval = { cron: null, timeZone: null, everyMs: 86_400_000, offsetMs: 0 }
   t.same(await read(), { ...before, ...interval, priority: 1024, keepMs: null })

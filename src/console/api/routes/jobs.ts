@@ -198,7 +198,7 @@ export const jobRoutes = [
     const changes = ids.map((id, index) => ({ id, token: 0, to: actions[action].to, from: from?.[index] ?? state }))
     const results = await context.jobs.finish(changes)
     const unchanged = ids.filter((_, index) => !results[index]!.isDone)
-    if (unchanged.length === ids.length) await explainUnchanged(context, changes[0]!)
+    if (unchanged.length === ids.length) await explainUnchanged(context, { ...changes[0]!, from: from?.[0] })
     return { count: ids.length - unchanged.length, unchanged }
   }),
 

@@ -164,7 +164,7 @@ export function Action<Result, Preview> (props: ActionProps<Result, Preview>): V
 function Refused ({ problem, isGone }: { problem: Problem, isGone: boolean }): VNode {
   if (problem.code !== 'CHANGED') return <Failure problem={problem} />
   return <Notice tone='bad' title='This has changed meanwhile, so nothing was done.'>
-    {isGone ? 'It no longer exists.' : <>{problem.message}. Check the dialog, and confirm again.</>}
+    {isGone ? 'It no longer exists as it was shown.' : <>{problem.message}. Check the dialog, and confirm again.</>}
   </Notice>
 }
 

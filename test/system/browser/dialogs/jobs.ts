@@ -7,7 +7,7 @@ const yearly = { cron: '0 9 1 1 *' }
 
 const statesOf = async ({ queue }: Scene, ...ids: number[]) =>
   await Promise.all(ids.map(async id => (await queue.status(id)).state))
-const kick = async ({ queue }: Scene, ...ids: number[]) => await Promise.all(ids.map(id => queue.kickJob(id)))
+const kick = async ({ queue }: Scene, ...ids: number[]) => await Promise.all(ids.map(id => queue.kick(id)))
 
 /** Sets a schedule whose name is that of its tube. */
 const setSchedule = async ({ queue }: Scene, name: string, body: string) =>
@@ -128,7 +128,7 @@ export const cases: readonly Case[] = [{
     await tab.confirmChanged('Save')
     t.equal(await tab.action.getByLabel('Key concurrency').inputValue(), '7')
     await tab.confirm('Save')
-    t.has(await queue.getLimits('limited'), { concurrency: 2, keyConcurrency: 7 })
+    t.has(await queue.limits('limited'), { concurrency: 2, keyConcurrency: 7 })
   }
 }, {
   dialog: 'schedules/schedule-actions CreateSchedule',
@@ -258,6 +258,5 @@ export const cases: readonly Case[] = [{
     await sent
     await until(async () => (await Array.fromAsync(client.reader({ topic, until: 'end' }))).length === 1)
     await t.rejects(tab.confirm('Roll back'), /its state is delivered/)
-    await producer.close()
   }
 }]
