@@ -110,3 +110,12 @@ t.test('the pages of failed jobs add up to their count, and a search finds an id
   t.has(await found('many/search?state=failed&'), [{ id }])
   t.same([await found('many/search?state=ready&'), await found('mail/search?')], [[], []])
 })
+
+t.test('the count of done jobs is that of their list, with and without keep', async t => {
+  for (const query of ['', '?keep=1h']) {
+    await ok(`POST /tubes/kept/jobs${query}`, 'a')
+    const { items: [{ id, token }] } = await ok('POST /tubes/kept/reserve')
+    await ok(`POST /jobs/${id}/finish?token=${token}`)
+  }
+  t.same([(await ok('GET /tubes/kept')).done, (await ok('GET /tubes/kept/jobs?state=done')).items.length], [1, 1])
+})

@@ -6,7 +6,7 @@ import type { Case } from './case.ts'
 const yearly = { cron: '0 9 1 1 *' }
 
 const statesOf = async ({ queue }: Scene, ...ids: number[]) =>
-  await Promise.all(ids.map(async id => (await queue.status(id)).state))
+  await Promise.all(ids.map(async id => (await queue.peek(id) ?? await queue.status(id)).state))
 const kick = async ({ queue }: Scene, ...ids: number[]) => await Promise.all(ids.map(id => queue.kick(id)))
 
 /** Sets a schedule whose name is that of its tube. */
