@@ -3,6 +3,7 @@
  * file exports is registered in `apis`.
  */
 import { defineApi } from '../api.ts'
+import { pauseKinds } from '../domain/job-bounds.ts'
 import {
   childFailurePolicies,
   exactStates,
@@ -13,7 +14,6 @@ import {
   keyRateLimits,
   orNull,
   ownRetries,
-  pauseKinds,
   reservedJob,
   retryToken,
   tubeHolds,

@@ -27,11 +27,10 @@ import {
 } from '../../../base/encoding/guards.ts'
 import type { ActorId } from '../../../base/ids.ts'
 import { Operation } from '../../../protocol/domain/acl.ts'
-import { isTubeName, jobBounds } from '../../../protocol/domain/job-bounds.ts'
+import { isTubeName, jobBounds, pauseKinds } from '../../../protocol/domain/job-bounds.ts'
 import { type FieldName, keyBytesMax } from '../../../protocol/domain/job-fields.ts'
 import { problemOfJobs } from '../../../protocol/domain/job-options.ts'
 import { type CountsOfKey, keyCountNames, recordStates } from '../../../protocol/domain/record-states.ts'
-import { pauseKinds } from '../../../protocol/jobs.ts'
 import { type Declared, fallibleReply, type ReplyRow, request } from '../../../replication/replica/declared.ts'
 import type { Message, Outbox, Reply, ReplyTo } from '../../../runtime/actor.ts'
 
