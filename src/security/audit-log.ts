@@ -71,11 +71,15 @@ export class AuditLog implements Audit {
   #detailed = { total: 0, counts: new Map<string, number>() }
   /** The most recent log lines of each event type, oldest first. */
   readonly #recent = new Map<string, string[]>()
+  readonly #startedMs: number
+  /** For each list of recent lines, the time of the last line that has made room for a newer one. */
+  readonly #evictedMs = new Map<string, number>()
   /** The events that were lost in the current period. */
   #lost = 0
 
   constructor (options: AuditLogOptions) {
     this.#options = options
+    this.#startedMs = options.wallMs()
   }
 
   login (client: AuditedClient, { mechanism, failure }: Login): void {
@@ -133,8 +137,15 @@ export class AuditLog implements Audit {
   }
 
   recent (event: string | null): string[] {
-    const lists = event === null ? [...this.#recent.keys()] : event === 'change' ? [event, 'routine'] : [event]
-    return lists.flatMap(list => this.#recent.get(list) ?? [])
+    return this.#listsOf(event).flatMap(list => this.#recent.get(list) ?? [])
+  }
+
+  recentSinceMs (event: string | null): number {
+    return Math.max(this.#startedMs, ...this.#listsOf(event).map(list => this.#evictedMs.get(list) ?? 0))
+  }
+
+  #listsOf (event: string | null): string[] {
+    return event === null ? [...this.#recent.keys()] : event === 'change' ? [event, 'routine'] : [event]
   }
 
   /** Counts events that will not be in the log. */
@@ -188,7 +199,7 @@ export class AuditLog implements Audit {
     )
     const recent = this.#recent.get(list) ?? []
     this.#recent.set(list, recent)
-    if (recent.push(line) > recentMax) recent.shift()
+    if (recent.push(line) > recentMax) this.#evictedMs.set(list, Date.parse(JSON.parse(recent.shift()!).time))
     return `${line}\n`
   }
 }

@@ -90,6 +90,8 @@ export interface Audit {
   findings(): Findings
   /** Returns the recent log lines of one event type, or of all types for null. Absent if no lines are kept. */
   recent?(event: string | null): string[]
+  /** Returns the time from which on `recent` has all lines. */
+  recentSinceMs?(event: string | null): number
 }
 
 const ignore = (): void => {}

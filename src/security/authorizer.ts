@@ -12,7 +12,7 @@ import {
   Permission,
   wildcard
 } from '../protocol/domain/acl.ts'
-import { canonicalAddress } from './ip-address.ts'
+import { canonicalAddress } from '../protocol/domain/ip-address.ts'
 import { nameLengthMax } from './tables.ts'
 
 /** The user and client address against which ACLs are matched. */

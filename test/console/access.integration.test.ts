@@ -161,6 +161,13 @@ t.test('a secured cluster', async t => {
     t.equal((await asAdmin('/connections/99-0-k1.1', { method: 'DELETE' })).status, 404)
     t.match((await asAdmin('/audit?search=disconnect+User')).json.items, [{ api: 'closeConnection', outcome: 'done' }])
   })
+
+  await t.test('names the brokers whose audit entries it has searched, and those that are down', async t => {
+    await brokers.stop(2)
+    const search = async () => (await asAdmin('/audit?search=nothing')).json
+    await until(async () => (await search()).incomplete?.[0]?.detail.endsWith('it is down') === true)
+    t.match((await search()).searched, [{ sinceMs: Number }, { sinceMs: Number }])
+  })
 })
 
 t.test('under migrate, with a proxy that ends TLS and with certificates', async t => {

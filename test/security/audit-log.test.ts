@@ -171,6 +171,13 @@ t.test('a flood of routine changes is counted, and displaces no other change', a
   t.match(audit.recent('change').join(), /deleteTopics.*jobCancel/)
 })
 
+t.test('the recent entries say since when they are complete', async t => {
+  const { audit, seen } = inMemory()
+  for (seen.wallMs = 1; seen.wallMs <= 600; seen.wallMs++) audit.denial(alice, { ...denial, resource: `${seen.wallMs}` })
+  const lastDroppedMs = 600 - audit.recent('access').length
+  t.same(['access', null, 'change'].map(event => audit.recentSinceMs(event)), [lastDroppedMs, lastDroppedMs, 0])
+})
+
 t.test("the administrator's new password is a change", async t => {
   const { audit, securityFiles, close } = onDisk(t.testdir())
   securityFiles.update({ adminVerifiers: ['the verifier'] })

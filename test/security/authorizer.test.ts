@@ -10,7 +10,7 @@ import {
 } from '../../src/protocol/domain/acl.ts'
 import { aclsMatching } from '../../src/security/acl-filter.ts'
 import { Authorizer, cachedMax, type Subject } from '../../src/security/authorizer.ts'
-import { canonicalAddress } from '../../src/security/ip-address.ts'
+import { canonicalAddress } from '../../src/protocol/domain/ip-address.ts'
 import { aclKey, SecurityTables } from '../../src/security/tables.ts'
 import fc from '../support/properties.ts'
 import { aclOf } from './acls.ts'

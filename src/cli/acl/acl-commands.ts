@@ -1,9 +1,9 @@
 /** Implements `acl grant`, `revoke`, `list` and `why`. */
 import { anyPrincipal, clusterResource, Operation, ResourceType, wildcard } from '../../protocol/domain/acl.ts'
-import { type AclFilter, decodeAcl } from '../../client/admin/acls.ts'
+import { type AclFilter, decodeAcl, encodeAcl, whyIneffective } from '../../client/admin/acls.ts'
 import { SecurityAdmin } from '../../client/admin/security-admin.ts'
 import { requestExtension } from '../../client/cluster/extension-apis.ts'
-import { check } from '../../client/errors/broker-error.ts'
+import { check, ignoreDenial } from '../../client/errors/broker-error.ts'
 import { explainAccess } from '../../protocol/apis/explain-access.ts'
 import type { Session } from '../client-session.ts'
 import { commandLine, shellWord } from '../command-line.ts'
@@ -30,21 +30,40 @@ import { allTubes, overlappingIds, type Pattern, sharedAcls } from './roles.ts'
 export async function grant ({ cluster }: Session, flags: AclFlags): Promise<void> {
   const principal = requirePrincipal(flags)
   const acls = aclsIn(flags, principal)
+  for (const acl of acls) encodeAcl(acl)
   if (flags.dryRun === true) return printChange(flags, 'would create', acls)
   const admin = new SecurityAdmin(cluster)
+  if (flags.force !== true && acls.some(({ resourceType }) => resourceType === 'TransactionalId')) {
+    // Without the right to list ACLs, the change below fails and names its own right.
+    const [other] = overlappingIds(acls, await list(admin, {}).catch(ignoreDenial) ?? [])
+    if (other !== undefined) {
+      throw new CliError(
+        `${other.principal} has the transactional ids ${other.resourceName}*, which overlap with these, so one user ` +
+          "could abort the other's transactions; rename the group or the user, or accept it with --force",
+        exitCode.rejected
+      )
+    }
+  }
   await admin.createAcls(acls, { force: flags.force })
   printChange(flags, 'created', acls)
   if (flags.force !== true) await noteUnknownUser(admin, principal.slice(principal.indexOf(':') + 1))
-  if (!acls.some(({ resourceType }) => resourceType === 'TransactionalId')) return
-  for (const other of overlappingIds(acls, await list(admin, {}))) {
-    printNote(
-      `${other.principal} has the transactional ids ${other.resourceName}*, which overlap with these, so one user ` +
-        "can abort the other's transactions; rename the group or the user"
-    )
-  }
 }
 
-export async function revoke ({ cluster, config }: Session, flags: AclFlags): Promise<void> {
+async function revokeIneffective ({ cluster }: Session, flags: AclFlags): Promise<void> {
+  const { user, all, role, operation, deny, host, dryRun } = flags
+  if ((user ?? all ?? role ?? operation ?? deny ?? host) !== undefined || patternsIn(flags).length > 0) {
+    throw usageError('--ineffective removes every ACL that matches nothing, so it takes no other selection')
+  }
+  const admin = new SecurityAdmin(cluster)
+  const found = (await list(admin, {})).filter(acl => whyIneffective(acl) !== undefined)
+  if (found.length === 0) throw notFoundError('there is no ACL that matches nothing')
+  if (dryRun !== true) { for (const acl of found) await admin.deleteAcls(acl) }
+  printChange(flags, dryRun === true ? 'would remove' : 'removed', found)
+}
+
+export async function revoke (session: Session, flags: AclFlags): Promise<void> {
+  if (flags.ineffective === true) return await revokeIneffective(session, flags)
+  const { cluster, config } = session
   const principal = requirePrincipal(flags)
   const { all, role, operation, deny, host, dryRun } = flags
   if (all === true && ((role ?? operation ?? deny ?? host) !== undefined || patternsIn(flags).length > 0)) {
@@ -102,10 +121,13 @@ export async function listAcls ({ cluster, config }: Session, flags: AclFlags): 
     }
   }
   const acls = [...found.values()]
-  if (flags.json === true) printJson(sorted(acls))
+  if (flags.json === true) printJson(sorted(acls).map(acl => ({ ...acl, ineffective: whyIneffective(acl) })))
   else if (acls.length > 0) console.log(aclsAsText(acls))
   else if (principal !== undefined || filters.length > 0) printLine('no ACL applies')
   else printLine(`no ACLs yet; grant a role with: ${commandLine('acl grant --user NAME --role ROLE', config)}`)
+  if (acls.some(acl => whyIneffective(acl) !== undefined)) {
+    printNote(`note: to remove all ACLs that match nothing, run: ${commandLine('acl revoke --ineffective', config)}`)
+  }
 }
 
 function isOneTopic (acl: WholeAcl): boolean {
@@ -186,10 +208,13 @@ const sorted = (acls: readonly WholeAcl[]): WholeAcl[] => acls.toSorted((a, b) =
 /** Formats ACLs as a table. ACLs that differ only in their operation are printed on one line. */
 function aclsAsText (acls: readonly WholeAcl[]): string {
   const table = new Table(['principal', 'permission', 'operations', 'resource', 'from host'])
-  for (const alike of Map.groupBy(sorted(acls), acl => keyOf({ ...acl, operation: 'All' })).values()) {
+  const rowOf = (acl: WholeAcl): string => `${keyOf({ ...acl, operation: 'All' })} ${whyIneffective(acl)}`
+  for (const alike of Map.groupBy(sorted(acls), rowOf).values()) {
     const first = alike[0]!
     const operations = alike.map(({ operation }) => operation).join(', ')
-    table.push([first.principal, first.permission, operations, resourceAsText(first), first.host])
+    const problem = whyIneffective(first)
+    const host = problem === undefined ? first.host : `${first.host} (matches nothing: ${problem})`
+    table.push([first.principal, first.permission, operations, resourceAsText(first), host])
   }
   return table.toString()
 }

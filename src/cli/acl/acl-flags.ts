@@ -1,11 +1,10 @@
 /** Translates the flags of the `acl` commands into ACLs, and back. */
 import { clusterResource, Operation, tubeResource, wildcard } from '../../protocol/domain/acl.ts'
-import type { Acl, AclOperation } from '../../client/admin/acls.ts'
-import { principalOf } from '../../security/caller.ts'
+import { type Acl, type AclOperation, endsWithStar } from '../../client/admin/acls.ts'
+import { fitsTopics, parseHost, parseName, parsePrincipal } from '../../client/admin/rule-names.ts'
 import type { ClientFlags } from '../client-session.ts'
 import { shellWord } from '../command-line.ts'
 import { usageError } from '../failure.ts'
-import { canonicalIp } from '../ip-address.ts'
 import { reject } from '../terminal/times.ts'
 import { aclsOfRole, clusterPattern, literal, type Pattern, patternOf, type Role } from './roles.ts'
 
@@ -24,17 +23,14 @@ export interface AclFlags extends ClientFlags {
   readonly deny?: boolean
   readonly force?: boolean
   readonly all?: boolean
+  readonly ineffective?: boolean
   readonly dryRun?: boolean
 }
 
 export type WholeAcl = { readonly [Field in keyof Acl]-?: NonNullable<Acl[Field]> }
 
-/** Returns the principal in `--user`. Its `User:` prefix is optional, since no local user's name has a colon. */
-export function principalIn ({ user }: AclFlags): string | undefined {
-  if (user === undefined) return undefined
-  const name = user.replace(/^user:/i, '')
-  return name === '' ? reject('--user', user, 'a name such as shop, CN=mailer or oauth:SUBJECT') : principalOf(name)
-}
+export const principalIn = ({ user }: AclFlags): string | undefined =>
+  user === undefined ? undefined : parsePrincipal(user, '--user')
 
 export function requirePrincipal (flags: AclFlags): string {
   const principal = principalIn(flags)
@@ -42,23 +38,28 @@ export function requirePrincipal (flags: AclFlags): string {
   return principal
 }
 
-export function hostIn ({ host }: AclFlags): string | undefined {
-  if (host === undefined || host === wildcard) return host
-  return canonicalIp(host) ?? reject('--host', host, 'one IP address; host names and ranges would never match')
-}
+export const hostIn = ({ host }: AclFlags): string | undefined =>
+  host === undefined ? undefined : parseHost(host, '--host')
 
 function topicsIn ({ topic, literal }: AclFlags): string[] {
-  const allowed = "a topic's name, a prefix such as 'orders-*', or '*'"
+  const fits = (name: string): boolean => fitsTopics(patternOf('Topic', name).resourceName, endsWithStar(name))
   return topic?.split(',').map(name => name.trim()).map(name =>
-    /^(?:[\w.-]{1,249}\*?|\*)$/.test(name) || (literal === true && name !== '')
+    literal === true && name !== ''
       ? name
-      : reject('--topic', name, allowed)
+      : fits(name) && !name.startsWith(':')
+      ? parseName(name, '--topic')
+      : reject('--topic', name, "a topic's name, a prefix such as 'orders-*', or '*'")
   ) ?? []
 }
 
 export function patternsIn (flags: AclFlags): Pattern[] {
   const { group = [], tube = [], transactionalId = [], cluster } = flags
   if ([...group, ...tube, ...transactionalId].includes('')) throw usageError('the name of a resource is empty')
+  if (flags.literal !== true) {
+    for (const [flag, names] of Object.entries({ group, tube, 'transactional-id': transactionalId })) {
+      for (const name of names) parseName(name, `--${flag}`)
+    }
+  }
   const pattern = flags.literal === true ? literal : patternOf
   return [
     ...[...topicsIn(flags), ...tube.map(tubeResource)].map(name => pattern('Topic', name)),
@@ -114,13 +115,13 @@ export function resourceOf ({ resourceType, resourceName, patternType }: Pattern
 
 /** Whether a literal name ends with `*`. Kafka's tools can create such an ACL, but it does not match by prefix. */
 export const looksLikePrefix = ({ resourceName, patternType }: Pattern): boolean =>
-  patternType === 'literal' && resourceName !== wildcard && resourceName.endsWith(wildcard)
+  patternType === 'literal' && endsWithStar(resourceName)
 
 /** Returns the flags with which `acl grant` and `acl revoke` name this ACL. */
 export function flagsOf (acl: WholeAcl): string {
   const { kind, name } = resourceOf(acl)
   return [
-    `--user ${shellWord(acl.principal.replace(/^User:/, ''))} --operation ${acl.operation} --${kind}`,
+    `--user ${shellWord(acl.principal.replace(/^User:(?!(?!oauth:)\w+:)/, ''))} --operation ${acl.operation} --${kind}`,
     ...name === '' ? [] : [shellWord(name)],
     ...looksLikePrefix(acl) ? ['--literal'] : [],
     ...acl.host === wildcard ? [] : [`--host ${acl.host}`],

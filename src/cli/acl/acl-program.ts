@@ -51,7 +51,7 @@ export function addAclCommands (program: Command): void {
     'grant --user CN=mailer --role worker --tube emails',
     "grant --user shop --operation Create --operation Delete --topic 'shop-*'"
   ], commands => commands.grant))
-    .option('--force', 'accept a denial for a name that has no password')
+    .option('--force', "accept a denial for a name that has no password, or another user's transactional ids")
   selects(add(
     'list',
     'list all ACLs, or those that apply to a user or a resource',
@@ -72,4 +72,5 @@ export function addAclCommands (program: Command): void {
     commands => commands.revoke
   ))
     .option('--all', 'every ACL of the user')
+    .option('--ineffective', 'every ACL that list marks as matching nothing')
 }

@@ -1,6 +1,6 @@
 /** The ACLs that a program needs for a role, such as that of a consumer. */
 import { clusterResource, tubeResource, wildcard } from '../../protocol/domain/acl.ts'
-import type { Acl, AclOperation } from '../../client/admin/acls.ts'
+import { type Acl, type AclOperation, patternOf as patternOfName } from '../../client/admin/acls.ts'
 import { retryNames, settlementIdOf } from '../../client/retries/retry-names.ts'
 import { checkedPolicy } from '../../client/retries/retry-policy.ts'
 import { generatedIdPrefix } from '../../client/transactions/transactional-id.ts'
@@ -62,10 +62,10 @@ export const literal = (resourceType: Acl['resourceType'], resourceName: string)
 
 export const clusterPattern = literal('Cluster', clusterResource)
 
-export const patternOf = (resourceType: Acl['resourceType'], name: string): Pattern =>
-  name !== wildcard && name.endsWith(wildcard)
-    ? { resourceType, resourceName: name.slice(0, -1), patternType: 'prefixed' }
-    : literal(resourceType, name)
+export const patternOf = (resourceType: Acl['resourceType'], name: string): Pattern => ({
+  resourceType,
+  ...patternOfName(name)
+})
 
 export const allTubes = patternOf('Topic', tubeResource(wildcard))
 

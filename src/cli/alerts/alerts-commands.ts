@@ -1,7 +1,7 @@
 /** Implements `alerts list`, `rules`, `silence`, `unsilence` and `test`. */
 import { systemClock } from '../../base/clock.ts'
 import type { Silence } from '../../protocol/domain/alert.ts'
-import { type UnavailableSource, MonitorAdmin } from '../../client/admin/monitor-admin.ts'
+import { countCovered, MonitorAdmin, type UnavailableSource } from '../../client/admin/monitor-admin.ts'
 import type { ListedAlert } from '../../client/admin/monitor-merge.ts'
 import { type ClientFlags, noteDoubt, type Session } from '../client-session.ts'
 import { commandLine, withCommandLines } from '../command-line.ts'
@@ -32,7 +32,7 @@ export async function listAlerts ({ cluster, config }: Session, flags: AlertsFla
   for (const [rule, remedy] of new Map(firing.map(({ rule, remedy }) => [rule, remedy]))) {
     printLine(`${rule}: ${withCommandLines(remedy, config)}`)
   }
-  if (silences.length > 0) console.log(silencesAsText(silences, nowMs))
+  if (silences.length > 0) console.log(silencesAsText(silences, firing, nowMs))
   for (const { broker, name, error } of webhooks) {
     if (error !== null) printNote(`ringmq: webhook ${name} fails on ${broker}: ${error}`)
   }
@@ -52,10 +52,13 @@ export async function listRules ({ cluster }: Session, { json }: AlertsFlags): P
 export async function silence ({ cluster }: Session, flags: AlertsFlags, [rule]: readonly string[]): Promise<void> {
   const { subject, comment, json } = flags
   const durationMs = parseSpan('--for', flags.for!)
-  const created = await new MonitorAdmin(cluster).silence({ rule, subject, comment, durationMs })
-  if (json === true) return printJson(created)
+  const admin = new MonitorAdmin(cluster)
+  const created = await admin.silence({ rule, subject, comment, durationMs })
+  const firing = await admin.countSilenced(created)
+  if (json === true) return printJson({ ...created, firing })
   const what = `${rule ?? 'all alerts'}${subject === undefined ? '' : ` of ${subject}`}`
   printLine(`silenced ${what} for ${spanAsText(durationMs)}; the id of the silence is ${created.id}`)
+  if (firing !== null) printLine(`it matches ${firing === 0 ? 'no' : firing} firing alert${firing > 1 ? 's' : ''}`)
 }
 
 export async function unsilence ({ cluster }: Session, flags: AlertsFlags, [id]: readonly string[]): Promise<void> {
@@ -88,10 +91,12 @@ function alertsAsText (alerts: readonly ListedAlert[], nowMs: number): string {
   return table.toString()
 }
 
-function silencesAsText (silences: readonly Silence[], nowMs: number): string {
-  const table = new Table(['silence', 'rule', 'subject', 'ends in', 'by', 'comment'])
-  for (const { id, rule, subject, endsAtMs, author, comment } of silences) {
-    table.push([id, rule || '(all)', subject || '(all)', spanAsText(Math.max(0, endsAtMs - nowMs)), author, comment])
+function silencesAsText (silences: readonly Silence[], firing: readonly ListedAlert[], nowMs: number): string {
+  const table = new Table(['silence', 'rule', 'subject', 'firing alerts', 'ends in', 'by', 'comment'])
+  for (const one of silences) {
+    const { id, rule, subject, endsAtMs, author, comment } = one
+    const left = spanAsText(Math.max(0, endsAtMs - nowMs))
+    table.push([id, rule || '(all)', subject || '(all)', countCovered(one, firing), left, author, comment])
   }
   return table.toString()
 }

@@ -15,7 +15,7 @@ export function addAlertsCommands (program: Command): void {
     commands => commands.silence
   )
     .requiredOption('--for <duration>', 'how long the silence lasts')
-    .option('--subject <name>', 'only the alerts of this broker, topic, group or tube')
+    .option('--subject <name>', 'only the alerts of the broker, topic, group or tube with this whole name')
     .option('--comment <text>', 'the reason, for others to read')
   add('unsilence <id>', 'end a silence', ['unsilence 3f9c2a71b0de'], commands => commands.unsilence)
   add('test [webhook]', 'make each broker send a test alert to its webhooks', ['test'], commands => commands.test)

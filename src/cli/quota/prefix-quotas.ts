@@ -1,5 +1,4 @@
 /** Implements `quota set --name`, `quota remove --name` and `quota use`. */
-import { printable } from '../../base/text/printable.ts'
 import { listPrefixQuotas, type PrefixLimits, setPrefixQuota } from '../../client/admin/prefix-quotas.ts'
 import { type QuotaKind, quotaKindNames, quotaKinds } from '../../protocol/domain/prefix-quota.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
@@ -21,8 +20,7 @@ export async function setForNames ({ cluster }: Session, flags: PrefixFlags, nam
   if (given.length === 0) throw usageError(`no limit named; use ${quotaKindNames.map(flagOf).join(', ')}`)
   const limits = Object.fromEntries(given.map(kind => [kind, parseCount(kind, valueOf(flags, kind)!)]))
   await setPrefixQuota(cluster, name, limits)
-  printResult(flags, `set for ${name}: ${limitsAsText(limits)}`)
-  if (!name.endsWith('*')) printNote(printable(`note: this applies only to the whole name; a prefix is '${name}*'`))
+  printResult(flags, `set for ${name.endsWith('*') ? name : `the whole name ${name}`}: ${limitsAsText(limits)}`)
   const { used = {} } = (await listPrefixQuotas(cluster).catch(() => [])).find(quota => quota.name === name) ?? {}
   for (const kind of given.filter(kind => (used[kind] ?? 0) > (limits[kind] ?? Infinity))) {
     printNote(`note: there are ${used[kind]} ${quotaKinds[kind]} already; they stay, and further ones are refused`)

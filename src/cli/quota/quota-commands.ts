@@ -1,17 +1,15 @@
 /** Implements `quota set`, `list` and `remove` for clients, and passes the quotas for names on. */
-import { exactSize, parseSize } from '../../base/text/units.ts'
-import type { Quota, QuotaEntity } from '../../client/admin/quotas.ts'
+import { exactSize } from '../../base/text/units.ts'
+import { parseEntity, parseLimit, type QuotaEntity, whyNobody } from '../../client/admin/quotas.ts'
 import { type RestrictionOptions, SecurityAdmin } from '../../client/admin/security-admin.ts'
 import { quotaKindNames } from '../../protocol/domain/prefix-quota.ts'
 import { canHaveQuota } from '../../security/quota.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
 import { CliError, exitCode, notFoundError, usageError } from '../failure.ts'
-import { canonicalIp } from '../ip-address.ts'
 import { identify } from '../security/own-apis.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
-import { reject } from '../terminal/times.ts'
 import { flagOf, type PrefixFlags, removeForNames, setForNames, valueOf } from './prefix-quotas.ts'
 
 export { showUse } from './prefix-quotas.ts'
@@ -28,16 +26,15 @@ type Limit = typeof limits[number]
 
 type QuotaFlags = PrefixFlags & Partial<Record<Limit['option'] | keyof QuotaEntity, string>> & RestrictionOptions
 
-/** The name that stands for Kafka's default quota entity: each user, client id or IP without a quota of its own. */
-const each = '*'
-
 export async function setQuota (session: Session, flags: QuotaFlags): Promise<void> {
   if (isForNames(flags)) return await setForNames(session, flags, flags.name!)
   const { cluster } = session
-  const entity = entityIn(flags)
+  const entity = parseEntity(entityIn(flags))
   const given = limits.filter(({ option }) => flags[option] !== undefined)
   if (given.length === 0) throw usageError(`no limit named; use ${flagsOf(limits)}`)
-  const values = Object.fromEntries(given.map(limit => [limit.key, parseLimit(limit, flags[limit.option]!)]))
+  const values = Object.fromEntries(
+    given.map(({ key, option, flag }) => [key, parseLimit(key, flags[option]!, `--${flag}`)])
+  )
   checkLimits(entity, given.filter(({ key }) => values[key] !== null))
   await new SecurityAdmin(cluster).setQuotas(entity, values, { force: flags.force })
   printResult(flags, `set for ${entityAsText(entity)}: ${valuesAsText(values)}`)
@@ -49,7 +46,7 @@ export async function setQuota (session: Session, flags: QuotaFlags): Promise<vo
 export async function listQuotas ({ cluster, config }: Session, { json }: ClientFlags): Promise<void> {
   const quotas = (await new SecurityAdmin(cluster).listQuotas())
     .toSorted((a, b) => entityAsText(a.entity) < entityAsText(b.entity) ? -1 : 1)
-  if (json === true) return printJson(quotas)
+  if (json === true) return printJson(quotas.map(quota => ({ ...quota, ineffective: whyNobody(quota.entity) })))
   printNote(`note: for the quotas of tubes and topics, run: ${commandLine('quota use', config)}`)
   if (quotas.length === 0) {
     return printLine(
@@ -57,7 +54,13 @@ export async function listQuotas ({ cluster, config }: Session, { json }: Client
     )
   }
   const table = new Table(['clients', 'limits on each broker'])
-  for (const { entity, values } of quotas) table.push([entityAsText(entity), valuesAsText(values)])
+  for (const { entity, values } of quotas) {
+    const problem = whyNobody(entity)
+    table.push([
+      entityAsText(entity) + (problem === undefined ? '' : ` (matches nothing: ${problem})`),
+      valuesAsText(values)
+    ])
+  }
   console.log(table.toString())
 }
 
@@ -66,15 +69,13 @@ export async function removeQuota (session: Session, flags: QuotaFlags): Promise
   const { cluster, config } = session
   const entity = entityIn(flags)
   const admin = new SecurityAdmin(cluster)
-  const isSame = ({ entity: { user, clientId, ip } }: Quota): boolean =>
-    user === entity.user && clientId === entity.clientId && ip === entity.ip
-  const quota = (await admin.listQuotas()).find(isSame)
+  const quota = await admin.findQuota(entity)
   if (quota === undefined) {
     const command = commandLine('quota list', config)
-    throw notFoundError(`there is no quota for ${entityAsText(entity)}; see ${command}`)
+    throw notFoundError(`there is no quota for ${entityAsText(parseEntity(entity))}; see ${command}`)
   }
-  await admin.setQuotas(entity, Object.fromEntries(Object.keys(quota.values).map(key => [key, null])))
-  printResult(flags, `removed for ${entityAsText(entity)}: ${valuesAsText(quota.values)}`)
+  await admin.setQuotas(quota.entity, Object.fromEntries(Object.keys(quota.values).map(key => [key, null])))
+  printResult(flags, `removed for ${entityAsText(quota.entity)}: ${valuesAsText(quota.values)}`)
 }
 
 /** @throws CliError  if the flags mix the two kinds of quotas */
@@ -95,10 +96,8 @@ function entityIn ({ user, clientId, ip }: QuotaFlags): QuotaEntity {
       'name the clients with --user, --client-id or both, or else with --ip; name tubes and topics with --name'
     )
   }
-  const named = (name: string | undefined): string | null | undefined => name === each ? null : name
-  const address = ip === undefined || ip === each ? ip : canonicalIp(ip) ?? reject('--ip', ip, "one IP address, or '*'")
-  // ACLs write `User:alice`, but quotas use the bare name, so strip that prefix.
-  return { user: named(user?.replace(/^user:/i, '')), clientId: named(clientId), ip: named(address) }
+  if ([user, clientId, ip].includes('')) throw usageError("the name is empty; write '*' for each without a quota")
+  return { user, clientId, ip }
 }
 
 /** The broker would reject these limits too, but under the protocol's names. */
@@ -113,13 +112,6 @@ function checkLimits (entity: QuotaEntity, given: readonly Limit[]): void {
 }
 
 const flagsOf = (some: readonly Limit[]): string => some.map(({ flag }) => `--${flag}`).join(', ')
-
-function parseLimit ({ flag, isSize }: Limit, text: string): number | null {
-  if (text === 'unlimited') return null
-  const amount = text.replace(/\s*(?:\/s|%)$/, '')
-  const value = isSize ? parseSize(amount) : /^\d+(?:\.\d+)?$/.test(amount) ? Number(amount) : undefined
-  return value || reject(`--${flag}`, text, `${isSize ? 'a size such as 10MB' : 'a number'} above 0, or unlimited`)
-}
 
 const entityAsText = ({ user, clientId, ip }: QuotaEntity): string =>
   Object.entries({ user, 'client id': clientId, 'IP address': ip })

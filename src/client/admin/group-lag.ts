@@ -1,4 +1,5 @@
 /** Measures a group's lag in each partition, both in offsets and as the age of the first unread message. */
+import { mayRead } from '../cluster/topic-rights.ts'
 import { BrokerError, ignoreDenial } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { askEach } from '../cluster/shared-lookups.ts'
@@ -76,6 +77,7 @@ export async function readLag (
         if (!hidden.has(name)) gone.push(name)
         continue
       }
+      let isReadable: Promise<boolean> | undefined
       const present = wanted.filter(({ partition }) => topic.partitions[partition] !== undefined)
       const listed = new Set(present.map(({ partition }) => partition))
       for (const { partition } of wanted) if (!listed.has(partition)) gone.push(`${name}/${partition}`)
@@ -98,6 +100,8 @@ export async function readLag (
             ? null
             : archivedMs !== undefined
             ? Math.max(0, nowMs - archivedMs) / 1000
+            : next < range!.end && !await (isReadable ??= mayRead(cluster, name))
+            ? null
             : await ageOfNext(cluster, topic, position.partition, next, range!.end, nowMs)
           const lag = next === null ? null : age === undefined ? 0 : unfinishedOf(position, range!.end - next)
           return {

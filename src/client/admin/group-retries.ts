@@ -8,6 +8,7 @@ import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import { askEach } from '../cluster/shared-lookups.ts'
 import { idOf } from '../cluster/topic-ids.ts'
+import { mayRead } from '../cluster/topic-rights.ts'
 import { fetchBatches } from '../cluster/wire.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
@@ -24,6 +25,8 @@ export interface RetryInfo {
   readonly nextDue: Date | null
   /** Whether more may wait, because a leader did not respond, or due retries could not all be read. */
   readonly isPartial: boolean
+  /** A retry topic on which this client lacks Read. Its due retries are missing from `waiting`. */
+  readonly unreadable?: string
 }
 
 const partitionsAtOnce = 10
@@ -56,7 +59,8 @@ export async function readRetries (
   })
   const counted = await askEach(places, partitionsAtOnce, async place => [await count.add(place)])
   const nextDue = count.nextDueMs === Infinity ? null : new Date(count.nextDueMs)
-  return { waiting: count.waiting, nextDue, isPartial: counted.includes(false) }
+  const { waiting, unreadable } = count
+  return { waiting, nextDue, isPartial: counted.includes(false), ...unreadable !== undefined && { unreadable } }
 }
 
 interface Place {
@@ -68,6 +72,7 @@ interface Place {
 class RetryCount {
   waiting: number
   nextDueMs = Infinity
+  unreadable: string | undefined
   readonly #cluster: Cluster
   readonly #silentLeaders = new Set<number>()
   #readBytes = 0
@@ -99,6 +104,10 @@ class RetryCount {
     check(totals.errorCode)
     this.waiting += totals.pending
     if (totals.nextDueMs >= 0) this.nextDueMs = Math.min(this.nextDueMs, totals.nextDueMs)
+    if (Math.max(start, committed) < end && !await mayRead(this.#cluster, topic.name)) {
+      this.unreadable = topic.name
+      return false
+    }
     for (let offset = Math.max(start, committed); offset < end;) {
       if (this.#readBytes >= retryReadLimits.bytesMax) return false
       const { partitions: [fetched] } = await fetchBatches(connection, topic.name, [{ partition, offset }], fetchLimits)

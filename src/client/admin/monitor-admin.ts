@@ -1,6 +1,6 @@
 /** Requests metric history, alerts, silences and webhooks. Each broker keeps its own data, so most go to all. */
 import { systemClock } from '../../base/clock.ts'
-import { type Silence, silenceLimits } from '../../protocol/domain/alert.ts'
+import { type Silence, silenceLimits, silenceOf } from '../../protocol/domain/alert.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { brokerIdOf } from '../../protocol/domain/thread-node.ts'
 import { mergeTraffic } from '../../protocol/domain/traffic.ts'
@@ -60,7 +60,7 @@ export interface NewSilence {
   readonly durationMs: number
   /** The name of a rule, such as `BrokerDown`; all rules by default. */
   readonly rule?: string | undefined
-  /** The broker, topic, group or tube whose alerts are silenced; all by default. */
+  /** The whole name of the broker, topic, group or tube whose alerts are silenced; all by default. */
   readonly subject?: string | undefined
   /** Why the alerts are silenced, for other operators to read. */
   readonly comment?: string | undefined
@@ -102,10 +102,7 @@ export class MonitorAdmin {
   }
 
   async alerts () {
-    const { responses, incomplete } = await this.#askAll(
-      async id => await requestExtension(await this.#cluster.to(id), describeAlerts, {}, feature),
-      { cluster: 'Describe' }
-    )
+    const { responses, incomplete } = await this.#askAlerts()
     const all = [...responses.values()]
     const { silences, rules } = all[0]!
     const alerts = mergeAlerts(all.flatMap(({ alerts }) => alerts))
@@ -127,7 +124,35 @@ export class MonitorAdmin {
     if (!Number.isSafeInteger(durationMs) || durationMs < 1 || durationMs > silenceLimits.durationMsMax) {
       throw invalidArgument('the duration of a silence', durationMs, 'whole milliseconds from 1 to 366 days')
     }
+    if (typeof matching.subject === 'string') await this.#checkSubject(matching.subject)
     return (await this.#alter({ id: uuidHex(cryptoRandom).slice(0, 12), durationMs, ...matching }))[0]!
+  }
+
+  /** Returns how many of the alerts that fire now a silence covers, or null if the brokers do not tell. */
+  async countSilenced (silence: Silence): Promise<number | null> {
+    return await this.alerts().then(({ firing }) => countCovered(silence, firing), () => null)
+  }
+
+  /** Refuses what looks like a prefix, a list or a broker's id, unless a broker or an alert has that very name. */
+  async #checkSubject (subject: string): Promise<void> {
+    if (!/^\d+$|^\s|\s$|[*,]/.test(subject)) return
+    const { responses } = await this.#askAlerts()
+    const names = Array.from(responses.values(), ({ broker }) => broker)
+    const subjects = [...responses.values()].flatMap(({ alerts }) => alerts.map(alert => alert.subject))
+    if (names.includes(subject) || subjects.includes(subject)) return
+    const example = responses.get(Number(subject))?.broker ?? names[0]
+    throw invalidArgument(
+      'subject',
+      subject,
+      `the whole name of one topic, group, tube or broker, such as ${example}; an id or a prefix matches no alert`
+    )
+  }
+
+  async #askAlerts () {
+    return await this.#askAll(
+      async id => await requestExtension(await this.#cluster.to(id), describeAlerts, {}, feature),
+      { cluster: 'Describe' }
+    )
   }
 
   /** @throws BrokerError  RESOURCE_NOT_FOUND */
@@ -190,6 +215,9 @@ export class MonitorAdmin {
     return { responses, incomplete }
   }
 }
+
+export const countCovered = (silence: Silence, firing: readonly ListedAlert[]): number =>
+  firing.filter(alert => silenceOf({ ...alert, endsAtMs: -1 }, [silence], silence.startsAtMs) !== undefined).length
 
 function webhooksOf<Webhook extends { readonly lastSuccessMs: number }> (
   { broker, webhooks }: { readonly broker: string, readonly webhooks: readonly Webhook[] }

@@ -1,6 +1,7 @@
 /** Lists and changes the quotas for names. */
 import { alterPrefixQuota } from '../../protocol/apis/alter-prefix-quota.ts'
 import { describePrefixQuotas } from '../../protocol/apis/describe-prefix-quotas.ts'
+import { tubeResource } from '../../protocol/domain/acl.ts'
 import { quotaKindNames, quotaNameProblem } from '../../protocol/domain/prefix-quota.ts'
 import { requireKnownOptions, requireObject } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -8,6 +9,7 @@ import { outlastElection } from '../cluster/elections.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import { check } from '../errors/broker-error.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
+import { parseName } from './rule-names.ts'
 
 /** What a quota for names can cap. */
 export interface PrefixLimits<Amount = number> {
@@ -73,6 +75,10 @@ export async function setPrefixQuota (cluster: Cluster, name: string, changes: P
     throw invalidArgument(kind, max, 'a whole number from 0 on, or null to remove the limit')
   })
   if (limits.length === 0) throw invalidArgument('limits', changes, `some of ${quotaKindNames.join(', ')}`)
+  // A quota that an earlier version has stored under such a name can still be removed.
+  if (limits.some(({ max }) => max >= 0) && parseName(name, 'name').startsWith(tubeResource(''))) {
+    throw invalidArgument('name', name, `a tube's name or prefix without ${tubeResource('')}`)
+  }
   await outlastElection(cluster, async () => {
     const response = await requestExtension(await cluster.any(), alterPrefixQuota, { name, limits }, feature)
     check(response.errorCode, response.errorMessage, { cluster: 'Alter', user: cluster.username })

@@ -1,10 +1,13 @@
 /** The SDK's types for quotas, and their conversion to and from the form in Kafka's protocol. */
+import { parseSize } from '../../base/text/units.ts'
+import { wildcard } from '../../protocol/domain/acl.ts'
 import { requireKnownOptions, requireObject } from '../arguments.ts'
-import { invalidArgument } from '../errors/error.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
+import { isUserPattern, parseHost, parseUser } from './rule-names.ts'
 
 /**
- * The clients that a quota applies to: a user, a client id, both together, or an IP address. Null selects the default
- * for all that have no quota of their own.
+ * The clients that a quota applies to: a user, a client id, both together, or an IP address. `*` or null selects the
+ * default for all that have no quota of their own.
  */
 export interface QuotaEntity {
   readonly user?: string | null | undefined
@@ -52,6 +55,50 @@ export function encodeEntity (entity: QuotaEntity): WireEntity {
   return parts
 }
 
+/** Returns the entity as it is stored. @throws RingMQError  INVALID_ARGUMENT */
+export function parseEntity ({ user, clientId, ip }: QuotaEntity): QuotaEntity {
+  if (typeof clientId === 'string' && /^\s|\s$|.\*|\*.|^[<(]default[>)]$/.test(clientId)) {
+    throw invalidArgument('clientId', clientId, "a whole id, or '*' for the default; client ids have no prefixes")
+  }
+  const parsed = { user: user && parseUser(user), clientId, ip: ip && parseHost(ip, 'ip') }
+  return Object.fromEntries(
+    fields.filter(field => parsed[field] !== undefined)
+      .map(field => [field, parsed[field] === wildcard ? null : parsed[field]])
+  )
+}
+
+export const isSameEntity = (a: QuotaEntity, b: QuotaEntity): boolean => fields.every(field => a[field] === b[field])
+
+/** Returns why a quota applies to no client, or undefined if it may. Kafka's API stores such quotas. */
+export function whyNobody ({ user, clientId }: QuotaEntity): string | undefined {
+  if (user?.startsWith('User:') === true) return 'a quota names its user without "User:"'
+  const hasStar = user === wildcard || isUserPattern(user ?? '') || clientId?.endsWith(wildcard) === true
+  return hasStar ? 'the star is stored as a part of the name' : undefined
+}
+
+/** The unit that may follow the amount of each limit. */
+const units: ReadonlyMap<string, string> = new Map([
+  ['producer_byte_rate', '/s'],
+  ['consumer_byte_rate', '/s'],
+  ['request_percentage', '%'],
+  ['controller_mutation_rate', '/s'],
+  ['connection_creation_rate', '/s'],
+  ['ringmq.connections', '']
+])
+
+/** Parses a limit such as `10MB/s`, `50%` or `unlimited`. @throws RingMQError  INVALID_ARGUMENT */
+export function parseLimit (name: string, value: string | number | null, field = name): number | null {
+  const unit = units.get(name)
+  if (unit === undefined) throw invalidArgument('limit', name, [...units.keys()].join(', '))
+  if (typeof value !== 'string') return value
+  if (value === 'unlimited') return null
+  const amount = value.trim().replace(new RegExp(`\\s*${unit}$`), '')
+  const isSize = name.endsWith('byte_rate')
+  const limit = isSize ? parseSize(amount) : /^\d+(?:\.\d+)?$/.test(amount) ? Number(amount) : undefined
+  if (limit !== undefined && limit > 0) return limit
+  throw invalidArgument(field, value, `${isSize ? 'a size such as 10MB' : 'a number'} above 0, or unlimited`)
+}
+
 export const decodeEntity = (entity: WireEntity): QuotaEntity =>
   Object.fromEntries(
     fields.flatMap(field =>
@@ -62,7 +109,9 @@ export const decodeEntity = (entity: WireEntity): QuotaEntity =>
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function encodeChanges (changes: QuotaChanges): Array<{ key: string, value: number, remove: boolean }> {
   requireObject('values', changes, '{ producer_byte_rate: 1_000_000 }')
-  return Object.entries(changes).filter(([, value]) => value !== undefined).map(([key, value]) => {
+  const given = Object.entries(changes).filter(([, value]) => value !== undefined)
+  if (given.length === 0) throw new RingMQError('INVALID_ARGUMENT', 'a quota needs at least one limit')
+  return given.map(([key, value]) => {
     if (value !== null && !(Number.isFinite(value) && value! > 0)) {
       throw invalidArgument(key, value, 'a number above 0, or null to remove the limit')
     }

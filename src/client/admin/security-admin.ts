@@ -1,7 +1,8 @@
 /** Manages users, ACLs and quotas. It uses Kafka's standard requests, so it also works with Kafka brokers. */
 import { suggestion } from '../../base/text/nearest.ts'
-import { Permission } from '../../protocol/domain/acl.ts'
+import { anyPrincipal, Permission } from '../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { canonicalAddress } from '../../protocol/domain/ip-address.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { alterClientQuotas } from '../../protocol/apis/alter-client-quotas.ts'
 import { alterUserScramCredentials } from '../../protocol/apis/alter-user-scram-credentials.ts'
@@ -12,15 +13,25 @@ import { describeClientQuotas } from '../../protocol/apis/describe-client-quotas
 import { describeUserScramCredentials } from '../../protocol/apis/describe-user-scram-credentials.ts'
 import { type ScramMechanism, scramMechanisms } from '../../security/sasl/mechanisms.ts'
 import { iterationsMax, iterationsMin, randomSalt, saltPassword } from '../../security/sasl/scram-keys.ts'
-import { principalOf, userNameProblem } from '../../protocol/domain/user-names.ts'
+import { adminPrincipal, anonymousPrincipal, principalOf } from '../../protocol/domain/user-names.ts'
 import { requireKnownOptions, requireObject } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { isRetriable, retrying } from '../deadlines.ts'
 import { BrokerError, check, ignoreDenial, lacksController, type Needs } from '../errors/broker-error.ts'
 import { invalidArgument, RingMQError, shown } from '../errors/error.ts'
 import { isText } from '../security/security-options.ts'
-import { type Acl, type AclFilter, decodeAcl, encodeAcl, encodeFilter } from './acls.ts'
-import { decodeEntity, encodeChanges, encodeEntity, type Quota, type QuotaChanges, type QuotaEntity } from './quotas.ts'
+import { type Acl, type AclFilter, decodeAcl, encodeAcl, encodeFilter, encodeFilters } from './acls.ts'
+import {
+  decodeEntity,
+  encodeChanges,
+  encodeEntity,
+  isSameEntity,
+  parseEntity,
+  type Quota,
+  type QuotaChanges,
+  type QuotaEntity
+} from './quotas.ts'
+import { unlessRefused } from './rule-names.ts'
 
 /** A user in the result of `admin.listUsers`. */
 export interface UserSummary {
@@ -91,6 +102,10 @@ export class SecurityAdmin {
   async setUser (name: string, options: UserOptions): Promise<void> {
     requireUser(name)
     const { password, mechanisms, iterations, disconnect } = checkedUser(options)
+    // No ACL could name such a user.
+    if (options.disconnect === undefined && name !== name.trim()) {
+      throw invalidArgument('name', name, 'a name without spaces around it')
+    }
     if (options.disconnect === undefined && (await this.#userNames())?.includes(name) === true) {
       throw new RingMQError(
         'INVALID_ARGUMENT',
@@ -161,16 +176,14 @@ export class SecurityAdmin {
 
   /**
    * Refuses to restrict a user that does not exist, because a misspelt name would leave the real one unrestricted.
-   * Names that no password can have, such as those of certificates and tokens, cannot be checked.
+   * The names of certificates and tokens cannot be checked.
    */
   async #requireKnown (principals: readonly string[], options: RestrictionOptions): Promise<void> {
     requireObject('options', options, '{ force: true }')
     requireKnownOptions(options, ['force'])
     if (options.force === true) return
-    const prefix = principalOf('')
-    const malformed = principals.find(principal => !principal.startsWith(prefix))
-    if (malformed !== undefined) throw invalidArgument('principal', malformed, `${prefix}NAME, unless you force it`)
-    const names = principals.map(one => one.slice(prefix.length)).filter(name => userNameProblem(name) === undefined)
+    const names = principals.filter(one => ![anyPrincipal, anonymousPrincipal, adminPrincipal].includes(one))
+      .map(one => one.slice(principalOf('').length)).filter(name => !/^oauth:|=/.test(name))
     const users = names.length === 0 ? undefined : await this.#userNames()
     const unknown = users && names.find(name => !users.includes(name))
     if (unknown === undefined) return
@@ -185,6 +198,9 @@ export class SecurityAdmin {
     if (!Array.isArray(acls)) throw invalidArgument('acls', acls, 'a list of ACLs')
     const all = acls.map(encodeAcl)
     const denials = all.filter(({ permissionType }) => permissionType === Permission.Deny)
+    if (options?.force !== true && denials.some(({ principal }) => principal === adminPrincipal)) {
+      throw new RingMQError('INVALID_ARGUMENT', 'the denial would match nothing: no ACL restricts the user admin')
+    }
     await this.#requireKnown([...new Set(denials.map(({ principal }) => principal))], options)
     for (let at = 0; at < all.length; at += aclsAtOnce) {
       await this.#request(
@@ -197,15 +213,17 @@ export class SecurityAdmin {
   }
 
   async listAcls (filter: AclFilter = {}): Promise<Array<Required<Acl>>> {
-    const { resources } = await this.#request(describeAcls, 3, encodeFilter(filter), {
-      needs: { cluster: 'Describe' },
-      results: response => [response]
-    })
+    const responses = await Promise.all(
+      encodeFilters(filter).map(async one =>
+        await this.#request(describeAcls, 3, one, { needs: { cluster: 'Describe' }, results: response => [response] })
+      )
+    )
+    const resources = responses.flatMap(({ resources }) => resources)
     return resources.flatMap(({ acls, ...resource }) => acls.map(entry => decodeAcl({ ...resource, ...entry })))
   }
 
   async deleteAcls (filter: AclFilter): Promise<Array<Required<Acl>>> {
-    const filters = [encodeFilter(filter)]
+    const filters = encodeFilters(filter)
     if (Object.values(filter).every(value => value === undefined)) {
       throw new RingMQError('INVALID_ARGUMENT', 'the filter is empty, so it would delete every ACL')
     }
@@ -235,10 +253,25 @@ export class SecurityAdmin {
     }))
   }
 
-  async setQuotas (entity: QuotaEntity, values: QuotaChanges, options: RestrictionOptions = {}): Promise<void> {
-    const entries = [{ entity: encodeEntity(entity), ops: encodeChanges(values) }]
+  /** Returns the quota that is stored under this spelling, as by Kafka's tools, or else the one that it means. */
+  async findQuota (written: QuotaEntity): Promise<Quota | undefined> {
+    const quotas = await this.listQuotas()
+    const under = (entity: QuotaEntity) => quotas.find(quota => isSameEntity(quota.entity, entity))
+    // Brokers store an address in their own spelling.
+    const stored = (entity: QuotaEntity) => ({ ...entity, ip: entity.ip && canonicalAddress(entity.ip) })
+    return under(written) ?? under(stored(parseEntity(written)))
+  }
+
+  async setQuotas (written: QuotaEntity, values: QuotaChanges, options: RestrictionOptions = {}): Promise<void> {
+    encodeEntity(written)
+    const ops = encodeChanges(values)
+    const onlyRemoves = ops.every(({ remove }) => remove)
+    const isPlain = unlessRefused(() => isSameEntity(parseEntity(written), written)) === true
+    const found = onlyRemoves && !isPlain ? await this.findQuota(written) : undefined
+    const entity = found?.entity ?? parseEntity(written)
+    const entries = [{ entity: encodeEntity(entity), ops }]
     const { user } = entity
-    const limitsUser = typeof user === 'string' && entries[0]!.ops.some(({ remove }) => !remove)
+    const limitsUser = typeof user === 'string' && !onlyRemoves
     await this.#requireKnown(limitsUser ? [principalOf(user)] : [], options)
     await this.#request(
       alterClientQuotas,

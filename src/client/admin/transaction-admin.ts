@@ -11,6 +11,7 @@ import { initProducerId } from '../../protocol/apis/init-producer-id.ts'
 import { listTransactions } from '../../protocol/apis/list-transactions.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import type { BrokerInfo, Cluster } from '../cluster/cluster.ts'
+import { mayRead } from '../cluster/topic-rights.ts'
 import { retrying } from '../deadlines.ts'
 import { Coordinator } from '../cluster/coordinator.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
@@ -128,7 +129,8 @@ export class TransactionAdmin {
           ? []
           : partitions.filter(index => (topic.partitions[index]?.leader ?? -1) >= 0)
         const first = new Map<number, number>()
-        for (const [node, indexes] of Map.groupBy(led, index => topic!.partitions[index]!.leader)) {
+        const readable = led.length > 0 && await mayRead(this.#cluster, name) ? led : []
+        for (const [node, indexes] of Map.groupBy(readable, index => topic!.partitions[index]!.leader)) {
           const response = await (await this.#cluster.to(node)).request(describeProducers, 0, {
             topics: [{ name, partitionIndexes: indexes }]
           })

@@ -3,7 +3,7 @@ import { metadata } from '../../protocol/apis/metadata.ts'
 import { Operation } from '../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { lookUp } from '../deadlines.ts'
-import { type BrokerError, topicError } from '../errors/broker-error.ts'
+import { type BrokerError, isDenial, topicError } from '../errors/broker-error.ts'
 import type { Cluster } from './cluster.ts'
 
 /** Returns the error for the first topic on which the client lacks the right, or which the broker cannot describe. */
@@ -27,3 +27,7 @@ export async function rightProblem (
   }
   return undefined
 }
+
+/** For reads that only add detail to a view, whose denials would fill the audit log. */
+export const mayRead = async (cluster: Cluster, topic: string): Promise<boolean> =>
+  !isDenial(await rightProblem(cluster, 'Read', [topic]))

@@ -3,7 +3,7 @@ import { isDerivedName, parseRetrySource } from '../../protocol/domain/dead-lett
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { describeConfigs } from '../../protocol/apis/describe-configs.ts'
 import { check } from '../errors/broker-error.ts'
-import type { Cluster } from '../cluster/cluster.ts'
+import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { type RetryNames, retryNames, retryOf } from './retry-names.ts'
 import { defaultDeadSuffix } from './retry-policy.ts'
 
@@ -13,9 +13,16 @@ const configurationKeys = ['ringmq.retry.of', 'ringmq.delay']
 /** The maximum number of topics in one DescribeConfigs request. */
 const topicsAtOnce = 1000
 
-/** Returns the names of the dead-letter topics of one topic or of all, sorted by original topic and group. */
-export async function findDeadLetters (cluster: Cluster, topic?: string): Promise<RetryNames[]> {
-  const topics = await cluster.userTopics(topic)
+/**
+ * Returns the names of the dead-letter topics of one topic or of all, sorted by original topic and group.
+ * @param narrow  chooses the topics whose settings are read
+ */
+export async function findDeadLetters (
+  cluster: Cluster,
+  topic?: string,
+  narrow = async (topics: TopicInfo[]) => topics
+): Promise<RetryNames[]> {
+  const topics = await narrow(await cluster.userTopics(topic))
   const found: RetryNames[] = []
   while (topics.length > 0) {
     const resources = topics.splice(0, topicsAtOnce).map(({ name: resourceName }) => ({

@@ -41,6 +41,7 @@ export interface ConnectionClosed extends Reply {
 export interface AuditListed extends Reply {
   readonly kind: 'audit-listed'
   readonly lines: readonly string[]
+  readonly sinceMs: number
 }
 export interface TrafficListed extends Reply {
   readonly kind: 'traffic-listed'
@@ -74,7 +75,8 @@ export function respondAboutClients (
   if (request.kind === 'list-audit') {
     // Each line begins with its timestamp, so a reversed text sort puts the newest first.
     const lines = (audit.recent?.(request.event) ?? []).filter(matches).sort().reverse()
-    return { kind: 'audit-listed', correlation, lines: lines.slice(0, request.limit) }
+    const sinceMs = audit.recentSinceMs?.(request.event) ?? 0
+    return { kind: 'audit-listed', correlation, lines: lines.slice(0, request.limit), sinceMs }
   }
   const entries = clients().map(client => entryOf(client, nowMs))
     .filter(({ principal, clientId, address }) => [principal, clientId, address].some(matches))

@@ -126,7 +126,7 @@ export function adminCases (t: Test, stage: Stage): void {
     const write: Acl = { principal: 'User:bert', operation: 'Write', resourceType: 'Topic', resourceName: 'b-1' }
     const deny: Acl = { ...write, resourceName: 'b-', patternType: 'prefixed', permission: 'deny', host: '10.0.0.1' }
     await t.rejects(admin.createAcls([write, deny]), { code: 'RESOURCE_NOT_FOUND', message: /no user "bert"/ })
-    await t.rejects(admin.createAcls([{ ...deny, principal: 'user:bert' }]), { code: 'INVALID_ARGUMENT' })
+    await t.rejects(admin.createAcls([{ ...deny, principal: 'Group:bert' }]), { code: 'INVALID_ARGUMENT' })
     t.same(await admin.listAcls({ principal: 'User:bert' }), [])
     await stage.addUser('bert')
     await stage.allow([write, deny, { ...write, resourceName: 'c' }])

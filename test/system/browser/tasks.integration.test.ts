@@ -427,7 +427,7 @@ const tasks: Record<string, Task> = {
     t.same((await asAlice.admin().listTopics()).map(({ name }) => name), ['news'])
 
     const alice = await Tab.open(t, browser, origin)
-    alice.expectError(/status of 403 .*\/api\/v1\/(users|topics\/news\/messages\/batch)$/)
+    alice.expectError(/status of 403 .*\/api\/v1\/topics\/news\/messages\/batch$/)
     await alice.logIn('alice', password)
     await alice.go('Topics')
     await alice.page.getByLabel('Filter topics').waitFor()
@@ -454,7 +454,13 @@ const tasks: Record<string, Task> = {
   async 'denies a prefix, and neither replaces a user nor brings one back' (t, { tab, client }) {
     const [admin, principal] = [client.admin(), 'User:bob']
     await admin.setUser('bob', { password: 'first' })
-    await admin.createAcls([{ principal, operation: 'Read', resourceType: 'Group', resourceName: 'all*' }])
+    await admin.createAcls([{
+      principal,
+      operation: 'Read',
+      resourceType: 'Group',
+      resourceName: 'all*',
+      patternType: 'literal'
+    }])
     tab.expectError(/status of 40[49] .*\/api\/v1\/users\/bob$/)
     await tab.go('Access', 'Add user')
     await tab.fill({ Name: 'bob', Password: 'second' })

@@ -7,7 +7,7 @@
 import { type Acl, aclText, anyPrincipal, Permission, ResourceType, wildcard } from '../../../protocol/domain/acl.ts'
 import { aclProblem } from '../../../security/acl-filter.ts'
 import { adminPrincipal, adminUser, userNameProblem } from '../../../security/caller.ts'
-import { canonicalAddress } from '../../../security/ip-address.ts'
+import { canonicalAddress } from '../../../protocol/domain/ip-address.ts'
 import { entityText, isEntityType, type Quota, quotaProblem } from '../../../security/quota.ts'
 import { respelled } from '../../../security/subject-spelling.ts'
 import { aclKey, nameLengthMax } from '../../../security/tables.ts'

@@ -5,6 +5,8 @@ import { MonitorAdmin } from '../../../client/admin/monitor-admin.ts'
 import { check, isDenial } from '../../../client/errors/broker-error.ts'
 import { RingMQError } from '../../../client/errors/error.ts'
 import { closeConnection as closeApi } from '../../../protocol/apis/close-connection.ts'
+import { describeCluster } from '../../../protocol/apis/describe-cluster.ts'
+import { brokerIdOf } from '../../../protocol/domain/thread-node.ts'
 import { listAudit as auditApi } from '../../../protocol/apis/list-audit.ts'
 import { listConnections as connectionsApi } from '../../../protocol/apis/list-connections.ts'
 import { ownAcls } from '../../../protocol/apis/own-acls.ts'
@@ -82,15 +84,18 @@ export const clientRoutes = [
   }),
 
   route(listAudit, async (context, { query: { search = '', event = null, broker: only, limit } }) => {
+    const searched: Array<{ broker: number, sinceMs: number | null }> = []
     const { items, incomplete } = await fromBrokers(context, only, async broker => {
-      const { errorCode, errorMessage, lines } = await context.request(auditApi, 0, { event, search, limit }, broker)
-      check(errorCode, errorMessage, { cluster: 'Alter' })
-      return lines.map((line): AuditEntry => {
+      const response = await context.request(auditApi, 0, { event, search, limit }, broker)
+      check(response.errorCode, response.errorMessage, { cluster: 'Alter' })
+      searched.push({ broker, sinceMs: response.sinceMs || null })
+      return response.lines.map((line): AuditEntry => {
         const { time, node, thread, ...fields } = JSON.parse(line)
         return { time: Date.parse(time), broker, ...fields }
       })
     })
-    return { items: items.sort((a, b) => b.time - a.time).slice(0, limit), incomplete }
+    searched.sort((a, b) => a.broker - b.broker)
+    return { items: items.sort((a, b) => b.time - a.time).slice(0, limit), searched, incomplete }
   })
 ]
 
@@ -110,9 +115,15 @@ async function fromBrokers<Item> (
   only: number | undefined,
   read: (broker: number) => Promise<Item[]>
 ): Promise<{ items: Item[], incomplete: Gap[] }> {
-  const incomplete: Gap[] = []
+  const [live, { brokers }] = await Promise.all([
+    brokerIds(context, only),
+    context.request(describeCluster, 2, { includeFencedBrokers: true })
+  ])
+  const incomplete: Gap[] = brokers
+    .filter(({ brokerId: id }) => only === undefined && id === brokerIdOf(id) && !live.includes(id))
+    .map(({ brokerId }) => ({ code: 'BROKER_NOT_AVAILABLE', detail: `broker ${brokerId}: it is down` }))
   const lists = await Promise.all(
-    (await brokerIds(context, only)).map(async broker =>
+    live.map(async broker =>
       await read(broker).catch((error: unknown) => {
         if (!(error instanceof RingMQError) || isDenial(error)) throw error
         incomplete.push({ code: error.code, detail: `broker ${broker}: ${error.message}` })

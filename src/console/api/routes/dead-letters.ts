@@ -34,7 +34,8 @@ const countsAtOnce = 2
 export const deadLetterRoutes = [
   route(schemas.listBoxes, async (context, { query }) => {
     const survey = new Survey(context)
-    const page = pageOf(await findDeadLetters(context.cluster), retryOf, query)
+    const found = await survey.allowed('Read', await boxesIn(survey), box => box.deadLetters, 'dead letters')
+    const page = pageOf(found, retryOf, query)
     const items: schemas.DeadLetterBox[] = []
     const counts = Math.min(page.items.length, countsAtOnce)
     if (counts > 0) await messageMemory.reserve(context, counts * unpackedBytesMax)
@@ -117,11 +118,20 @@ export const deadLetterRoutes = [
 /** Returns the partition and offset of a letter in the dead-letter topic. */
 const placeOf = ({ id }: DeadLetter) => id.split('-').map(Number) as [number, number]
 
+/** Only its settings tell that a topic has dead letters, but the default name suggests it. */
+async function boxesIn (survey: Survey, topic?: string): Promise<RetryNames[]> {
+  return await findDeadLetters(survey.context.cluster, topic, async topics => {
+    const likely = topics.map(({ name }) => name).filter(name => name.endsWith('.dlq'))
+    await survey.allowed('DescribeConfigs', likely, String, 'dead letters')
+    return await survey.allowed('DescribeConfigs', topics, ({ name }) => name)
+  })
+}
+
 async function find (
   context: RouteContext,
   { topic, group }: Pick<RetryNames, 'topic' | 'group'>
 ): Promise<RetryNames> {
-  const names = (await findDeadLetters(context.cluster, topic)).find(names => names.group === group)
+  const names = (await boxesIn(new Survey(context), topic)).find(names => names.group === group)
   const { deadLetters } = names ?? retryNames(topic, group)
   await explainDenial(context, 'Read', 'topic', deadLetters)
   if (names !== undefined) return names

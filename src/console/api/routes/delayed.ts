@@ -226,7 +226,8 @@ async function halves (
   const keyOf = (topic: string, partition: number): string => `${topic} ${padded(partition)}`
   const [, afterKey = '', afterOffset] = query.cursor === undefined ? [] : keyIn(query.cursor, /^(.*) (\d{1,15})$/)
   // Skip partitions without `pendingBytes`, which includes all messages that await their producer's commit.
-  const used = (await allTotals(survey, topics)).filter(({ pendingBytes }) => pendingBytes > 0)
+  const filled = (await allTotals(survey, topics)).filter(({ pendingBytes }) => pendingBytes > 0)
+  const used = (await survey.allowed('Read', filled, ({ topic }) => topic, 'half messages'))
     .map(({ topic, partition }) => ({ topic, partition, key: keyOf(topic, partition) }))
     .filter(({ key }) => key >= afterKey).sort((a, b) => a.key < b.key ? -1 : 1)
   async function* all (): AsyncGenerator<schemas.HalfMessage> {
@@ -242,7 +243,7 @@ async function halves (
       try {
         for await (const { due, ...message } of found) yield { ...message, dueMs: due.getTime() }
       } catch (error) {
-        // The totals need only Describe, so they include topics whose messages the caller may not list.
+        // The right may have been revoked since it was checked.
         ignoreDenial(error)
       }
       context.signal.throwIfAborted()

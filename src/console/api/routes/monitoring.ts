@@ -1,6 +1,6 @@
 /** The routes for history, alerts, silences and webhooks. */
 import { seriesKinds } from '../../../protocol/domain/series.ts'
-import { MonitorAdmin } from '../../../client/admin/monitor-admin.ts'
+import { countCovered, MonitorAdmin } from '../../../client/admin/monitor-admin.ts'
 import { route } from '../route.ts'
 import { createSilence, deleteSilence, getHistory, listAlerts, testWebhooks } from '../schemas/monitoring.ts'
 
@@ -15,12 +15,15 @@ export const monitoringRoutes = [
       })
     }
   }),
-  route(listAlerts, async ({ cluster }) => await new MonitorAdmin(cluster).alerts()),
-  route(
-    createSilence,
-    async ({ cluster }, { body: { duration, ...matching } }) =>
-      await new MonitorAdmin(cluster).silence({ durationMs: duration, ...matching })
-  ),
+  route(listAlerts, async ({ cluster }) => {
+    const alerts = await new MonitorAdmin(cluster).alerts()
+    return { ...alerts, silences: alerts.silences.map(one => ({ ...one, firing: countCovered(one, alerts.firing) })) }
+  }),
+  route(createSilence, async ({ cluster }, { body: { duration, ...matching } }) => {
+    const admin = new MonitorAdmin(cluster)
+    const created = await admin.silence({ durationMs: duration, ...matching })
+    return { ...created, firing: await admin.countSilenced(created) }
+  }),
   route(deleteSilence, async ({ cluster }, { params }) => await new MonitorAdmin(cluster).unsilence(params.id)),
   route(testWebhooks, async ({ cluster }, { body }) => await new MonitorAdmin(cluster).testWebhooks(body.name))
 ]

@@ -26,7 +26,7 @@ import * as schemas from '../schemas/schedules.ts'
 import { changedMeanwhile } from '../seen.ts'
 import { hasQueue } from '../survey/jobs.ts'
 import { userTopic } from '../survey/pending.ts'
-import { explainDenial } from '../survey/rights.ts'
+import { explainDenial, ownRights } from '../survey/rights.ts'
 import { schedulePage, type Source, topicSources } from '../survey/schedules.ts'
 import { Survey } from '../survey/survey.ts'
 import { flowOf } from './job-results.ts'
@@ -36,6 +36,9 @@ export const scheduleRoutes = [
     const survey = new Survey(context)
     const canList = await survey.mayHave('schedules', jobsTopic) && survey.gaps.length === 0
     const sources = await topicSources(survey, await context.cluster.userTopics())
+    if (canList && (await ownRights(context)).hasUnreadableTubes) {
+      survey.noteDenied('their schedules', 'Read on some tubes')
+    }
     const read: Source['read'] = async part =>
       await survey.attempt('the schedules of jobs', async () => await context.jobs.schedules.listPart('', part))
     return await pageOfSchedules(survey, canList ? [{ read }, ...sources] : sources, query)

@@ -42,9 +42,10 @@ export const topicRoutes = [
     const topic = withoutOffline(await topicOf(context, params.topic))
     // Read the last stable offsets before the end offsets, so that a stable offset is never shown above the end.
     const stableEnds = await offsetsAt(survey, [topic], logEnd, 'read-committed')
+    const showsSettings = (await survey.allowed('DescribeConfigs', [topic.name], String, 'its settings')).length > 0
     const [{ summaries, logs, sizes, stored }, settings = [], ordered] = await Promise.all([
       describe(survey, [topic], ageLimits.details, query.count),
-      survey.attempt('the settings', async () => await settingsOf(context, topic.name)),
+      showsSettings ? survey.attempt('the settings', async () => await settingsOf(context, topic.name)) : [],
       topic.internal ? undefined : survey.attempt('the slots', async () => await orderedTopic(context.cluster, topic))
     ])
     const partitions = topic.partitions.map(({ index, leader, replicas, inSync, offline }) => ({

@@ -1,6 +1,6 @@
 /** The endpoints for users, ACLs and quotas. */
 import * as v from 'valibot'
-import { doc, dryRun, flag, known, page, paging, search, text, whole } from './common.ts'
+import { doc, dryRun, flag, incomplete, known, page, paging, search, seen, text, whole } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 
 const ofUser = { name: text(1) }
@@ -41,10 +41,11 @@ export const deleteUser = endpoint({
   path: '/users/:name',
   summary: 'Delete a user and its grants; its denials and quotas stay',
   right: 'Alter on the cluster',
-  params: ofUser
+  params: ofUser,
+  query: { seen: seen('the `fingerprint` of the user') }
 })
 
-const principal = doc(text(1), 'Such as `User:alice`; `User:*` means all users.')
+const principal = doc(text(1), 'Such as `alice`, `CN=mailer`, `oauth:SUBJECT` or `*`. It is listed after `User:`.')
 const operation = v.picklist([
   'All',
   'Read',
@@ -64,15 +65,33 @@ const operation = v.picklist([
 const resourceType = v.picklist(['Topic', 'Group', 'Cluster', 'TransactionalId', 'DelegationToken', 'User'])
 const resourceName = doc(
   text(1),
-  '`*` means all but tubes. The cluster is `kafka-cluster`, and a tube the topic `:tube:NAME`.'
+  '`shop-*` is a prefix, and `*` means all but tubes. The cluster is `kafka-cluster`, and a tube the topic `:tube:NAME`.'
 )
 const patternType = v.picklist(['literal', 'prefixed'])
 const permission = v.picklist(['allow', 'deny'])
-const host = text(1)
+const host = doc(text(1), 'One IP address, or `*`.')
+const ineffective = v.optional(doc(v.string(), "Why it matches nothing. Kafka's tools can store such a rule."))
 const force = flag('Accepts a denial or a quota for a name that has no password.')
 
 export const acl = v.object({ principal, operation, resourceType, resourceName, patternType, permission, host })
 export type Acl = Shape<typeof acl>
+
+export const listedAcl = v.object({ ...acl.entries, ineffective })
+export type ListedAcl = Shape<typeof listedAcl>
+
+export const getUser = endpoint({
+  method: 'GET',
+  path: '/users/:name',
+  summary: 'Show the grants that deleting a user would remove, and the schedules that it would suspend',
+  right: 'Describe on the cluster; Read on the topic or tube of a schedule',
+  params: ofUser,
+  response: v.object({
+    grants: v.array(acl),
+    schedules: doc(v.array(v.string()), 'Such as `daily (tube mail)`.'),
+    fingerprint: doc(v.number(), 'It changes with the grants and the schedules.'),
+    incomplete
+  })
+})
 
 const aclFilter = v.partial(v.object({
   ...acl.entries,
@@ -85,7 +104,7 @@ export const listAcls = endpoint({
   summary: 'List ACLs',
   right: 'Describe on the cluster',
   query: { ...aclFilter, search, ...paging() },
-  response: page(acl, { total: v.number() })
+  response: page(listedAcl, { total: v.number() })
 })
 
 export const createAcls = endpoint({
@@ -94,12 +113,15 @@ export const createAcls = endpoint({
   summary: 'Add ACLs',
   right: 'Alter on the cluster',
   body: v.strictObject({
-    acls: v.array(v.strictObject({
-      ...acl.entries,
-      patternType: v.optional(patternType, 'literal'),
-      permission: v.optional(permission, 'allow'),
-      host: v.optional(host, '*')
-    })),
+    acls: v.pipe(
+      v.array(v.strictObject({
+        ...acl.entries,
+        patternType: v.optional(doc(patternType, 'By default, a star at the end of `resourceName` decides.')),
+        permission: v.optional(permission, 'allow'),
+        host: v.optional(host, '*')
+      })),
+      v.minLength(1, 'expected at least one ACL')
+    ),
     force
   })
 })
@@ -109,7 +131,7 @@ export const deleteAcls = endpoint({
   path: '/acls',
   summary: 'Delete the ACLs that a filter selects, or preview that',
   right: 'Alter on the cluster',
-  query: { ...aclFilter, dryRun },
+  query: { ...aclFilter, dryRun, seen: seen('the `count` of the selected ACLs') },
   response: v.object({ executed: v.boolean(), acls: v.array(acl) })
 })
 
@@ -130,10 +152,13 @@ export const explainAccess = endpoint({
   })
 })
 
-const entityName = v.optional(doc(v.nullable(text(1)), 'Null means the default for all without a quota of their own.'))
+const isNew = flag('Refuses to change a quota that exists.')
+const entityName = v.optional(
+  doc(v.nullable(text(1)), '`*` or null is the default for all without a quota of their own.')
+)
 const entity = v.strictObject({ user: entityName, clientId: entityName, ip: entityName })
 
-export const quota = v.object({ entity, values: v.record(v.string(), v.number()) })
+export const quota = v.object({ entity, values: v.record(v.string(), v.number()), ineffective })
 export type Quota = Shape<typeof quota>
 
 export const listQuotas = endpoint({
@@ -150,9 +175,11 @@ export const setQuotas = endpoint({
   path: '/quotas',
   summary: 'Change the quotas of a user, client id or address; null removes one',
   right: 'AlterConfigs on the cluster',
+  query: { seen: seen("the quota's `entity` and `values`") },
   body: v.strictObject({
     entity,
-    values: doc(v.record(text(), v.nullable(v.number())), 'Such as {"producer_byte_rate": 1000000}.'),
+    isNew,
+    values: doc(v.record(text(), v.nullable(v.union([v.number(), text()]))), 'Such as {"producer_byte_rate": "1MB"}.'),
     force
   })
 })
@@ -193,5 +220,6 @@ export const setPrefixQuota = endpoint({
   path: '/prefix-quotas',
   summary: 'Change the quota of a prefix or a whole name; null removes a limit',
   right: 'Alter on the cluster',
-  body: v.strictObject({ name: quotaName, limits: prefixLimits(v.nullable(whole())) })
+  query: { seen: seen("the quota's `limits`") },
+  body: v.strictObject({ name: quotaName, limits: prefixLimits(v.nullable(whole())), isNew })
 })

@@ -162,5 +162,12 @@ export const listAudit = endpoint({
     broker,
     limit: v.optional(whole(1, 1000), 200)
   },
-  response: v.object({ items: v.array(auditEntry), incomplete })
+  response: v.object({
+    items: v.array(auditEntry),
+    searched: doc(
+      v.array(v.object({ broker: v.number(), sinceMs: v.nullable(v.number()) })),
+      'The brokers that have responded, each with the time since which it has kept all entries, if it says so.'
+    ),
+    incomplete
+  })
 })

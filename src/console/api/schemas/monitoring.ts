@@ -66,7 +66,8 @@ export const silence = v.object({
   comment: v.string(),
   author: v.string(),
   startsAtMs: v.number(),
-  endsAtMs: v.number()
+  endsAtMs: v.number(),
+  firing: doc(known, 'How many of the alerts that fire now it matches.')
 })
 export type Silence = Shape<typeof silence>
 
@@ -114,7 +115,7 @@ export const createSilence = endpoint({
   right: 'Alter on the cluster',
   body: v.strictObject({
     rule: v.optional(doc(v.picklist(ruleNames), 'All rules by default.')),
-    subject: v.optional(doc(shortText, 'The name of a broker, topic, group or tube; all by default.')),
+    subject: v.optional(doc(shortText, 'The whole name of a broker, topic, group or tube; all by default.')),
     duration: duration('366d'),
     comment: v.optional(shortText)
   }),

@@ -22,7 +22,7 @@ import {
 import { chunksOf } from '../paging.ts'
 import type { MessageCount } from '../schemas/common.ts'
 import { localStart, offsetsAt } from './partitions.ts'
-import { mayRead } from './rights.ts'
+import { ownRights } from './rights.ts'
 import type { Survey } from './survey.ts'
 
 export interface Range {
@@ -75,7 +75,6 @@ export async function countMessages (survey: Survey, ranges: readonly Range[]): 
   const due = ranges.map(range => ({ range, dueMs: known.get(keyOf(range))?.keptUntilMs ?? 0 }))
     .filter(({ range, dueMs }) => range.start < range.end && dueMs <= startedMs).sort((a, b) => a.dueMs - b.dueMs)
   const localStarts = await offsetsAt(survey, [...new Set(due.map(({ range }) => range.topic))], localStart)
-  const rights = new Map<TopicInfo, Promise<boolean>>()
   let bytes = 0
   for (const chunk of chunksOf(due, rangesAtOnce)) {
     await Promise.all(chunk.map(async ({ range }) => {
@@ -83,9 +82,7 @@ export async function countMessages (survey: Survey, ranges: readonly Range[]): 
       const counter = new Counter(cluster, range)
       const result = await survey.attempt('the counts of messages', async () => {
         if (start < (localStarts.get(topic.name, partition) ?? 0)) return atMost(range)
-        // Asking first keeps a denied fetch for every refresh out of the audit log.
-        if (!rights.has(topic)) rights.set(topic, mayRead(survey.context, topic.name))
-        return await rights.get(topic) ? await counter.count() : atMost(range)
+        return (await ownRights(survey.context)).onTopic('Read', topic.name) ? await counter.count() : atMost(range)
       }, topic.partitions[partition]!.leader) ?? atMost(range)
       bytes += counter.bytes
       const atMs = systemClock.monotonicMs()

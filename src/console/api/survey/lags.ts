@@ -55,8 +55,9 @@ export async function lagsOf (
   for (const lag of behind) {
     if (Math.max(lag.committed!, lag.start!) < (localStarts.get(lag.topic, lag.partition) ?? 0)) lag.isArchived = true
   }
+  const readable = await survey.allowed('Read', behind.filter(({ isArchived }) => !isArchived), ({ topic }) => topic)
   const deadlineMs = systemClock.monotonicMs() + limits.ms
-  for (const chunk of chunksOf(behind.filter(({ isArchived }) => !isArchived).slice(0, limits.reads), readsAtOnce)) {
+  for (const chunk of chunksOf(readable.slice(0, limits.reads), readsAtOnce)) {
     await Promise.all(chunk.map(async lag => await measureAge(survey, topics.get(lag.topic)!, lag)))
     if (systemClock.monotonicMs() > deadlineMs) break
   }

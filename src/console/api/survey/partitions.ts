@@ -6,6 +6,7 @@ import { type Isolation, isolationLevels } from '../../../client/cluster/isolati
 import { type PartitionStorage, storageOn } from '../../../client/admin/topic-storage.ts'
 import { listOffsets } from '../../../protocol/apis/list-offsets.ts'
 import { chunksOf } from '../paging.ts'
+import { ownRights } from './rights.ts'
 import type { Survey } from './survey.ts'
 
 /** Holds one value, such as an offset or a size, for each partition. `get` returns null if it is unknown. */
@@ -93,6 +94,7 @@ export async function sizesOf (
   topics: readonly TopicInfo[]
 ): Promise<PartitionValues<PartitionStorage>> {
   const sizes = new PartitionValues<PartitionStorage>()
+  if (!(await ownRights(survey.context)).onCluster('Describe')) return sizes
   await askLeaders(survey, 'the sizes', topics, async (led, leader) => {
     for (const [name, storage] of await storageOn(survey.context.cluster, leader, led)) {
       sizes.set(name, storage.partition, storage)

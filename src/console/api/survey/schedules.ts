@@ -41,7 +41,8 @@ function startAfter (key: string | undefined, source: Source) {
 /** Finds the partitions that may have schedules, which count towards `pendingBytes`. */
 export async function topicSources (survey: Survey, topics: readonly TopicInfo[]): Promise<Source[]> {
   const { schedules } = survey.context.dependencies.delayed
-  return (await allTotals(survey, topics)).filter(({ pendingBytes }) => pendingBytes > 0).map((
+  const used = (await allTotals(survey, topics)).filter(({ pendingBytes }) => pendingBytes > 0)
+  return (await survey.allowed('Read', used, ({ topic }) => topic, 'schedules')).map((
     { topic, partition }
   ) => ({
     place: placeOf({ topic, partition }),

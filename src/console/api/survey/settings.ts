@@ -17,7 +17,8 @@ const sources: Readonly<Record<number, string>> = { 1: 'topic', 3: 'cluster', 5:
 /** Returns some settings of each topic whose settings are readable, and the names of those that it sets itself. */
 export async function configsOf (survey: Survey, topics: readonly TopicInfo[], configurationKeys: string[]) {
   const found = new Map<string, { values: Record<string, string>, own: string[] }>()
-  for (const chunk of chunksOf(topics.filter(({ internal }) => !internal), 1000)) {
+  const userTopics = topics.filter(({ internal }) => !internal)
+  for (const chunk of chunksOf(await survey.allowed('DescribeConfigs', userTopics, ({ name }) => name), 1000)) {
     const resources = chunk.map(({ name }) => ({ resourceType: topicResource, resourceName: name, configurationKeys }))
     const ask = async () => await survey.context.request(describeConfigs, 4, { resources })
     for (const { resourceName, configs } of (await survey.attempt('the settings', ask))?.results ?? []) {

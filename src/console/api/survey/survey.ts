@@ -12,6 +12,7 @@ import { RingMQError } from '../../../client/errors/error.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { notFound } from '../problem.ts'
 import type { Gap } from '../schemas/common.ts'
+import { ownRights } from './rights.ts'
 
 const localReads = { waitMs: 2000, requests: 1 }
 /** A broker that still downloads from the archive after 5 s responds without a result, and is then asked again. */
@@ -37,6 +38,34 @@ export class Survey {
 
   note (code: string, detail: string): void {
     if (this.gaps.length < gapsMax && !this.gaps.some(gap => gap.detail === detail)) this.gaps.push({ code, detail })
+  }
+
+  /** Records that `what` is left out for lack of a `right`, such as `Read on the topic orders`. */
+  noteDenied (what: string, right: string): void {
+    this.note('NOT_ALLOWED', `you lack ${right}, which is needed to see ${what}`)
+  }
+
+  /**
+   * Returns the items on whose topic the caller has a right.
+   * @param what  what the response then lacks; omit it if the response marks that as unknown anyway
+   */
+  async allowed<Item> (
+    operation: 'Read' | 'DescribeConfigs',
+    items: readonly Item[],
+    topicOf: (item: Item) => string,
+    what?: string
+  ): Promise<Item[]> {
+    if (items.length === 0) return []
+    const { onTopic } = await ownRights(this.context)
+    const { yes = [], no = [] } = Object.groupBy(items, item => onTopic(operation, topicOf(item)) ? 'yes' : 'no')
+    const [first, ...others] = new Set(no.map(topicOf))
+    if (first !== undefined && what !== undefined) {
+      this.noteDenied(
+        what,
+        `${operation} on the topic ${first}${others.length > 0 ? ` and ${others.length} more` : ''}`
+      )
+    }
+    return yes
   }
 
   /**
@@ -71,6 +100,7 @@ export class Survey {
    * create the topic. If one of its partitions has no leader, the response will say that some `things` are missing.
    */
   async mayHave (things: string, { name }: { readonly name: string }): Promise<boolean> {
+    if (!(await ownRights(this.context)).onTopic('Describe', name)) return true
     const topics = await this.context.cluster.existingTopics([name]).catch(ignoreDenial)
     if (topics?.[0]?.partitions.some(({ leader }) => leader < 0) === true) {
       this.note('COORDINATOR_NOT_AVAILABLE', `some ${things} are missing, because a part of ${name} has no leader`)

@@ -1,7 +1,8 @@
 /** The parts that all screens share: heading, tabs, curl commands, loading and error states. */
 import type { ComponentChildren, VNode } from 'preact'
-import { useEffect } from 'preact/hooks'
+import { useContext, useEffect } from 'preact/hooks'
 import type { Finding, Gap } from '../../api/schemas/common.ts'
+import { MeContext } from '../state/me.ts'
 import { type Polled, polls } from '../state/polling.ts'
 import type { Problem } from '../state/request.ts'
 import { urlOf } from '../text/command.ts'
@@ -64,11 +65,19 @@ export function Tabs (
 export function Loaded<Data> (
   { from, children }: { from: Polled<Data>, children: (data: Data) => ComponentChildren }
 ): VNode {
+  const me = useContext(MeContext)
   if (from.data !== undefined) {
-    const { incomplete } = from.data as { incomplete?: readonly Gap[] }
+    const { incomplete = [], items } = from.data as { incomplete?: readonly Gap[], items?: readonly unknown[] }
+    const isEmpty = items?.length === 0
+    if (isEmpty && incomplete.some(({ code }) => code === 'NOT_ALLOWED')) {
+      return <Empty icon='lock' title='You may not see this'>
+        {incomplete.map(({ detail }) => sentence(detail)).join(' ')}
+      </Empty>
+    }
     return <div class={`loaded ${from.problem ? 'stale' : ''}`}>
       <Gaps gaps={incomplete} />
       {children(from.data)}
+      {isEmpty && me?.isRestricted && <p class='muted'>You see only what your ACLs allow.</p>}
     </div>
   }
   if (from.problem?.status === 403) {

@@ -9,6 +9,7 @@ import { Loaded, Page, Tabs } from '../components/page.tsx'
 import { actionsColumn, numberColumn, Table, timeColumn } from '../components/table.tsx'
 import { api, type Body, link } from '../state/api.ts'
 import { usePolled } from '../state/polling.ts'
+import { queryString } from '../text/command.ts'
 import { dateTime, duration, plural, sentence } from '../text/format.ts'
 
 const tabs = { firing: 'Firing', past: 'Past', silences: 'Silences', rules: 'Rules', webhooks: 'Webhooks' }
@@ -80,6 +81,10 @@ function hrefOf ({ rule, resource, subject }: Alert): string {
   if (/Transaction|Doubt/.test(rule)) return link('transactions')
   if (/^Deliveries/.test(rule)) return link('delayed')
   if (/Login/.test(rule)) return link('access', 'audit')
+  // The subject of a quota for names is its name and its limit, such as `shop-* jobs`.
+  if (resource === 'limit' && subject.includes(' ')) {
+    return link('access', 'prefix-quotas') + queryString({ filter: subject.slice(0, subject.lastIndexOf(' ')) })
+  }
   if (resource === 'topic') return link('topics', subject, 'partitions')
   if (resource === 'group') return link('groups', subject)
   return resource === 'tube' ? link('jobs', subject) : link('brokers')
@@ -114,6 +119,9 @@ function Past ({ alerts }: { alerts: readonly Alert[] }): VNode {
     ]} />
 }
 
+const matchesText = ({ firing }: Silence): string =>
+  firing === null ? 'an unknown number of alerts' : firing === 0 ? 'no firing alert' : plural(firing, 'firing alert')
+
 function Silences ({ silences }: { silences: readonly Silence[] }): VNode {
   const end = ({ id, rule }: Silence): VNode =>
     <Action
@@ -136,6 +144,7 @@ function Silences ({ silences }: { silences: readonly Silence[] }): VNode {
     columns={[
       { title: 'Rule', value: silence => silence.rule || 'All rules' },
       { title: 'Subject', isMinor: true, value: silence => silence.subject || 'All' },
+      { title: 'Matches', value: matchesText },
       { title: 'Comment', isMinor: true, value: silence => silence.comment },
       { title: 'Author', isMinor: true, value: silence => silence.author },
       timeColumn('Ends', silence => silence.endsAtMs, { width: 140 }),
@@ -210,7 +219,7 @@ function CreateSilence ({ rules, alert }: { rules: readonly string[], alert?: Al
     submit='Silence'
     needs={onCluster('Alter')}
     call={values => api('POST /alerts/silences', { body: values as Body<'POST /alerts/silences'> })}
-    done={({ endsAtMs }) => `Silenced until ${dateTime(endsAtMs)}.`}>
+    done={silence => `Silenced until ${dateTime(silence.endsAtMs)}. It matches ${matchesText(silence)}.`}>
     <Row>
       <Select name='rule' label='Rule' initial={alert?.rule} options={[['', 'All rules'], ...rules]} />
       <Input
@@ -218,7 +227,7 @@ function CreateSilence ({ rules, alert }: { rules: readonly string[], alert?: Al
         label='Subject'
         initial={alert?.subject}
         placeholder='All'
-        hint='A broker, topic, group or tube.' />
+        hint='The whole name of a broker, topic, group or tube.' />
     </Row>
     <Input
       name='duration'

@@ -45,7 +45,7 @@ export function Overview (): VNode {
     </Notice>}
     {!seesCluster &&
       <Notice tone='info' title='You see only what your ACLs allow.'>
-        Brokers, alerts and the cluster's history need Describe on the cluster.
+        Brokers, alerts, sizes and the cluster's history need Describe on the cluster.
       </Notice>}
     {items?.length === 0 && !me.isRestricted && <Card>
       <Empty

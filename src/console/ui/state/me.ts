@@ -2,6 +2,7 @@
 import { createContext } from 'preact'
 import { useContext } from 'preact/hooks'
 import type { Me } from '../../api/schemas/clients.ts'
+import { mayHave } from './denials.ts'
 
 export const MeContext = createContext<Me | undefined>(undefined)
 
@@ -18,8 +19,4 @@ export function curlLogin (me: Me): string[] {
   return me.mechanism === 'OAUTHBEARER' ? ['--oauth2-bearer', 'TOKEN'] : ['-u', me.principal.replace(/^User:/, '')]
 }
 
-/** Guesses whether the user may view cluster details. Used only to skip requests that the broker would refuse. */
-export function maySeeCluster ({ isRestricted, acls }: Me): boolean {
-  const allowed = acls.filter(({ resourceType, permission }) => resourceType === 'Cluster' && permission === 'allow')
-  return !isRestricted || allowed.some(({ operation }) => ['All', 'Describe', 'Alter'].includes(operation))
-}
+export const maySeeCluster = (me: Me): boolean => mayHave(me, 'Describe', 'cluster')

@@ -1,6 +1,7 @@
 /** Sends requests to the HTTP API, and turns every failure into a problem that the page can show. */
 import { type Call, urlOf } from '../text/command.ts'
 import { followClock } from './clock.ts'
+import { knownDenial, noteRights } from './denials.ts'
 import { Store } from './store.ts'
 
 /** The login methods that the broker offers, or undefined if no login is needed. Setting this shows the login form. */
@@ -49,6 +50,8 @@ export async function send<Result> (
   signal?: AbortSignal,
   onWarning?: (text: string) => void
 ): Promise<Result> {
+  const denial = knownDenial(call)
+  if (denial !== undefined) throw new Problem(403, denial)
   let response: Response
   let text: string
   try {
@@ -74,6 +77,7 @@ export async function send<Result> (
   }
   const [body, warning] = [parsed(text), response.headers.get('ringmq-warning')]
   if (warning !== null) onWarning?.(warning)
+  noteRights(call, response.status, body)
   if (response.ok && (body !== undefined || text === '')) return body as Result
   // The body may not be the broker's JSON error, because a proxy in front of the broker may have responded.
   const { title, detail, code, logins, signIn } = (body ?? {}) as ProblemBody

@@ -1,13 +1,13 @@
 /** The screens that list and edit ACLs, and that explain why an operation is allowed or denied. */
 import type { ComponentChildren, VNode } from 'preact'
-import type { Acl } from '../../../api/schemas/access.ts'
+import type { Acl, ListedAcl } from '../../../api/schemas/access.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Notice } from '../../components/basics.tsx'
 import { AddressForm, Checkbox, Input, Row, Select, type Values } from '../../components/fields.tsx'
 import { Loaded } from '../../components/page.tsx'
 import { actionsColumn, Filter, Table } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
-import { api } from '../../state/api.ts'
+import { api, type Body, seen } from '../../state/api.ts'
 import { useMe } from '../../state/me.ts'
 import { usePolled } from '../../state/polling.ts'
 import { useSearchedList } from '../../state/search.ts'
@@ -30,21 +30,13 @@ const tubePrefix = ':tube:'
 type Resource = Pick<Acl, 'resourceType' | 'resourceName'>
 
 /** Maps form values to an ACL resource. Kafka's ACLs have no type for tubes, so a tube is the topic `:tube:NAME`. */
-function resourceOf ({ type = 'Topic', name = '*' }: Values): Resource {
+function resourceOf ({ type = 'Topic', name = '' }: Values): Resource {
   if (type === 'Cluster') return { resourceType: type, resourceName: 'kafka-cluster' }
   if (type === 'Tube') return { resourceType: 'Topic', resourceName: tubePrefix + name }
   return { resourceType: type as Acl['resourceType'], resourceName: name }
 }
 
 const endsInStar = (name: string): boolean => name !== '*' && name.endsWith('*')
-
-/** A star at the end of a name makes it a prefix, as on the command line. */
-const patternOf = ({ resourceType, resourceName }: Resource): Resource & Pick<Acl, 'patternType'> =>
-  endsInStar(resourceName)
-    ? { resourceType, resourceName: resourceName.slice(0, -1), patternType: 'prefixed' }
-    : { resourceType, resourceName, patternType: 'literal' }
-
-const principalOf = (name: string): string => name.includes(':') ? name : `User:${name}`
 
 /** Lists all ACLs, or only those that apply to `topic` if it is given. */
 export function Acls ({ topic }: { topic?: string }): VNode {
@@ -78,10 +70,10 @@ export function Acls ({ topic }: { topic?: string }): VNode {
 }
 
 export function AclTable (
-  { acls, empty, isEditable = false }: { acls: readonly Acl[], empty: ComponentChildren, isEditable?: boolean }
+  { acls, empty, isEditable = false }: { acls: readonly ListedAcl[], empty: ComponentChildren, isEditable?: boolean }
 ): VNode {
   const textOf = (acl: Acl): string => `${acl.permission} ${acl.principal} ${acl.operation} ${resourceText(acl)}`
-  return <Table<Acl>
+  return <Table<ListedAcl>
     label='ACLs'
     rows={acls}
     keyOf={acl => JSON.stringify(acl)}
@@ -99,15 +91,29 @@ export function AclTable (
             <Badge tone={acl.permission === 'allow' ? 'good' : 'bad'}>{acl.permission}</Badge> {acl.operation}
           </>
       },
-      { title: 'Resource', value: resourceText },
+      {
+        title: 'Resource',
+        wraps: true,
+        value: resourceText,
+        cell: acl =>
+          <>
+            {resourceText(acl)} <Ineffective reason={acl.ineffective} />
+          </>
+      },
       { title: 'From', width: 120, isMinor: true, value: acl => acl.host === '*' ? 'Any host' : acl.host },
       isEditable &&
       actionsColumn(
         92,
-        acl =>
+        ({ ineffective, ...acl }) =>
           <Opener kind='danger' label={`Delete ACL: ${textOf(acl)}`} dialog={<DeleteAcl acl={acl} />}>Delete</Opener>
       )
     ]} />
+}
+
+export function Ineffective ({ reason }: { reason: string | undefined }): VNode | null {
+  return reason === undefined ? null : <>
+    <Badge tone='warning'>Matches nothing</Badge> <span class='muted'>{sentence(reason)}</span>
+  </>
 }
 
 function resourceText ({ resourceType, resourceName, patternType }: Acl): string {
@@ -119,13 +125,13 @@ function resourceText ({ resourceType, resourceName, patternType }: Acl): string
 }
 
 export function AddAcl ({ principal, topic }: { principal?: string, topic?: string | undefined }): VNode {
-  const aclsOf = (values: Values): Acl[] => {
+  const aclsOf = (values: Values): Body<'POST /acls'>['acls'] => {
     const chosen = operations.filter(operation => operation in values)
     const permission = values.permission === 'deny' ? 'deny' : 'allow'
     return chosen.map(operation => ({
-      principal: principalOf(values.principal!),
+      principal: values.principal!,
       operation,
-      ...patternOf(resourceOf(values)),
+      ...resourceOf(values),
       permission,
       host: values.host ?? '*'
     }))
@@ -136,12 +142,17 @@ export function AddAcl ({ principal, topic }: { principal?: string, topic?: stri
     needs={onCluster('Alter')}
     call={values => api('POST /acls', { body: { acls: aclsOf(values), ...'force' in values && { force: true } } })}
     done={(_result, values) => `Added ${plural(aclsOf(values).length, 'ACL')}.`}>
-    {({ type, permission }) =>
+    {({ type, permission, ...values }) =>
       <>
         <Row>
-          <Input name='principal' label='Principal' initial={principal} placeholder='User:alice' required />
+          <Input
+            name='principal'
+            label='Principal'
+            initial={principal}
+            hint='Such as alice, CN=mailer or oauth:SUBJECT. * means all.'
+            required />
           <Select name='permission' label='Permission' options={[['allow', 'Allow'], ['deny', 'Deny']]} />
-          <Input name='host' label='From host' placeholder='Any' />
+          <Input name='host' label='From host' placeholder='Any' hint='One IP address.' />
         </Row>
         {permission === 'deny' && <Force />}
         <Row>
@@ -160,6 +171,8 @@ export function AddAcl ({ principal, topic }: { principal?: string, topic?: stri
             <Checkbox key={operation} name={operation} label={operation} initial={operation === 'Read'} />
           )}
         </fieldset>
+        {!operations.some(operation => operation in values) &&
+          <Notice tone='info'>Choose at least one operation.</Notice>}
         <p class='muted'>A producer needs Write on its topic. A consumer needs Read on its topic and on its group.</p>
       </>}
   </Action>
@@ -175,7 +188,7 @@ function DeleteAcl ({ acl }: { acl: Acl }): VNode {
     submit='Delete ACL'
     isDestructive
     needs={onCluster('Alter')}
-    call={() => api('DELETE /acls', { query: acl })}
+    call={(_values, { acls }) => api('DELETE /acls', { query: { ...acl, ...seen({ count: acls.length }) } })}
     preview={() => api('DELETE /acls', { query: { ...acl, dryRun: true } })}
     showPreview={({ acls }) => <AclTable acls={acls} empty={<p>The ACL no longer exists.</p>} />}
     done={({ acls }) => `Deleted ${plural(acls.length, 'ACL')}.`}>
@@ -187,14 +200,16 @@ export function Explain (): VNode {
   const { query } = useAddress()
   const { resourceType, resourceName } = resourceOf(query)
   const operation = query.operation as Acl['operation'] | undefined
+  const isNamed = query.type === 'Cluster' || query.name !== undefined
   const verdict = usePolled(
-    operation &&
-      api('GET /acls/explain', {
+    operation === undefined || !isNamed
+      ? undefined
+      : api('GET /acls/explain', {
         query: {
           operation,
           resourceType,
           resourceName,
-          principal: query.principal && principalOf(query.principal),
+          principal: query.principal,
           host: query.host
         }
       })
@@ -216,11 +231,12 @@ export function Explain (): VNode {
         </div>
       </Row>
     </AddressForm>
-    {operation && <Loaded from={verdict}>
-      {({ isAllowed, detail, acls }) =>
+    {operation && !isNamed && <Notice tone='info'>Enter the name of the resource.</Notice>}
+    {operation && isNamed && <Loaded from={verdict}>
+      {({ isAllowed, detail, acls, host }) =>
         <>
           <Notice tone={isAllowed ? 'good' : 'bad'}>
-            {sentence(detail)}
+            {sentence(detail)} This holds for clients at {host}.
           </Notice>
           <AclTable acls={acls} empty={null} />
         </>}

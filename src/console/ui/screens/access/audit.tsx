@@ -21,41 +21,49 @@ export function Audit (): VNode {
       <Segments label='Events' options={events} value={event ?? 'all'} onChange={event => change({ event })} />
     </div>
     <Loaded from={entries}>
-      {({ items }) =>
-        <Table
-          label='Audit log'
-          // Entries have no id, so the key is the position from the oldest, which newer entries do not change.
-          rows={items.map((entry, index) => ({ ...entry, key: items.length - index }))}
-          keyOf={entry => entry.key}
-          textOf={entry => `${entry.principal} ${entry.host} ${entry.outcome} ${describe(entry)}`}
-          empty={
-            <Empty icon='shield' title='No recent entries'>
-              With security on, logins, refusals and changes appear here. Each broker's <code>audit.log</code>{' '}
-              has older ones.
-            </Empty>
-          }
-          columns={[
-            { title: 'Time', width: 176, isMinor: true, cell: entry => dateTime(entry.time) },
-            {
-              title: 'Outcome',
-              width: 116,
-              cell: ({ outcome, event }) =>
-                <Badge
-                  tone={outcome === 'accepted' || outcome === 'done'
-                    ? 'good'
-                    : outcome === 'would-deny'
-                    ? 'warning'
-                    : 'bad'}>
-                  {outcome ?? event}
-                </Badge>
-            },
-            { title: 'Principal', width: 160, cell: entry => entry.principal },
-            { title: 'From', width: 120, isMinor: true, cell: entry => entry.host },
-            { title: 'Event', cell: describe }
-          ]} />}
+      {({ items, searched }) =>
+        <>
+          <p class='muted'>
+            This covers {searched.map(coverageOf).join(', ') || 'no broker'}. Each broker's <code>audit.log</code>{' '}
+            has its older entries.
+          </p>
+          <Table
+            label='Audit log'
+            // Entries have no id, so the key is the position from the oldest, which newer entries do not change.
+            rows={items.map((entry, index) => ({ ...entry, key: items.length - index }))}
+            keyOf={entry => entry.key}
+            textOf={entry => `${entry.principal} ${entry.host} ${entry.outcome} ${describe(entry)}`}
+            empty={
+              <Empty icon='shield' title='No recent entries'>
+                With security on, logins, refusals and changes appear here.
+              </Empty>
+            }
+            columns={[
+              { title: 'Time', width: 176, isMinor: true, cell: entry => dateTime(entry.time) },
+              {
+                title: 'Outcome',
+                width: 116,
+                cell: ({ outcome, event }) =>
+                  <Badge
+                    tone={outcome === 'accepted' || outcome === 'done'
+                      ? 'good'
+                      : outcome === 'would-deny'
+                      ? 'warning'
+                      : 'bad'}>
+                    {outcome ?? event}
+                  </Badge>
+              },
+              { title: 'Principal', width: 160, cell: entry => entry.principal },
+              { title: 'From', width: 120, isMinor: true, cell: entry => entry.host },
+              { title: 'Event', cell: describe }
+            ]} />
+        </>}
     </Loaded>
   </Card>
 }
+
+const coverageOf = ({ broker, sinceMs }: { broker: number, sinceMs: number | null }): string =>
+  `broker ${broker} since ${sinceMs === null ? 'an unknown time' : dateTime(sinceMs)}`
 
 function describe ({ event, api, mechanism, operation, resource, detail, reason, acl, count = 1 }: AuditEntry): string {
   const subject = event === 'login' ? `Login${mechanism ? ` with ${mechanism}` : ''}` : api

@@ -3,10 +3,11 @@ import type { VNode } from 'preact'
 import type { PrefixQuota } from '../../../api/schemas/access.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty } from '../../components/basics.tsx'
-import { Input, numberOf, type Values } from '../../components/fields.tsx'
+import { Input, numberOf } from '../../components/fields.tsx'
 import { actionsColumn, Filter, LoadedTable } from '../../components/table.tsx'
-import { api } from '../../state/api.ts'
+import { api, seen } from '../../state/api.ts'
 import { useSearchedList } from '../../state/search.ts'
+import { useShown } from '../../state/shown.ts'
 import { count } from '../../text/format.ts'
 
 const limits = [
@@ -43,10 +44,13 @@ export function PrefixQuotas (): VNode {
       columns={[
         { title: 'Names', width: 200, value: ({ name }) => name },
         { title: 'Use', wraps: true, cell: quota => <Use quota={quota} /> },
-        actionsColumn(
-          80,
-          quota => <Opener label={`Edit the quota of ${quota.name}`} dialog={<SetQuota quota={quota} />}>Edit</Opener>
-        )
+        actionsColumn(160, quota =>
+          <>
+            <Opener label={`Edit the quota of ${quota.name}`} dialog={<SetQuota opened={quota} />}>Edit</Opener>
+            <Opener kind='danger' label={`Delete the quota of ${quota.name}`} dialog={<DeleteQuota opened={quota} />}>
+              Delete
+            </Opener>
+          </>)
       ]} />
   </Card>
 }
@@ -62,19 +66,42 @@ function Use ({ quota }: { quota: PrefixQuota }): VNode {
   </div>
 }
 
-function SetQuota ({ quota }: { quota?: PrefixQuota }): VNode {
-  // A field that the user has cleared removes its limit.
-  const changesOf = (values: Values) =>
-    limits.filter(({ kind }) => kind in values || quota?.limits[kind] !== undefined)
-      .map(({ kind }) => [kind, numberOf(values[kind]) ?? null])
+function useQuota<Opened extends PrefixQuota | undefined> (opened: Opened) {
+  const call = api('GET /prefix-quotas', { query: { search: opened?.name, limit: 10_000 } })
+  return useShown(opened, call, ({ items }) => items.find(({ name }) => name === opened?.name) as Opened)
+}
+
+function DeleteQuota ({ opened }: { opened: PrefixQuota }): VNode {
+  const [quota, reload] = useQuota(opened)
+  const body = { name: quota.name, limits: Object.fromEntries(Object.keys(quota.limits).map(kind => [kind, null])) }
+  return <Action
+    title={`Delete the quota of ${quota.name}`}
+    submit='Delete quota'
+    isDestructive
+    needs={onCluster('Alter')}
+    reload={reload}
+    call={() => api('PATCH /prefix-quotas', { query: seen({ limits: quota.limits }), body })}
+    done={() => 'Deleted the quota.'}>
+    <Use quota={quota} />
+  </Action>
+}
+
+function SetQuota ({ opened }: { opened?: PrefixQuota }): VNode {
+  const [quota, reload] = useQuota(opened)
   return <Action
     title={quota === undefined ? 'Add a quota for names' : `Quota of ${quota.name}`}
     submit='Save'
     needs={onCluster('Alter')}
-    call={values =>
-      api('PATCH /prefix-quotas', {
-        body: { name: quota?.name ?? values['name']!, limits: Object.fromEntries(changesOf(values)) }
-      })}
+    reload={quota && reload}
+    call={(values, _preview, edited) => {
+      // A field that the user has cleared removes its limit.
+      const changes = limits.filter(({ kind }) => quota === undefined ? kind in values : edited.has(kind))
+        .map(({ kind }) => [kind, numberOf(values[kind]) ?? null])
+      return api('PATCH /prefix-quotas', {
+        query: quota && seen({ limits: quota.limits }),
+        body: { name: quota?.name ?? values['name']!, limits: Object.fromEntries(changes), isNew: quota === undefined }
+      })
+    }}
     done={() => 'Saved the quota. What already exceeds it stays, and new work is refused.'}>
     {quota === undefined &&
       <Input

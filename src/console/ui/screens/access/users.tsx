@@ -5,7 +5,7 @@ import { Action, onCluster, Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Notice } from '../../components/basics.tsx'
 import { Input, Select } from '../../components/fields.tsx'
 import { actionsColumn, Filter, linkColumn, LoadedTable } from '../../components/table.tsx'
-import { api, link } from '../../state/api.ts'
+import { api, link, seen } from '../../state/api.ts'
 import { useSearchedList } from '../../state/search.ts'
 import { queryString } from '../../text/command.ts'
 import { AclTable, AddAcl } from './acls.tsx'
@@ -93,9 +93,14 @@ function DeleteUser ({ name }: { name: string }): VNode {
     submit='Delete user'
     isDestructive
     needs={onCluster('Alter')}
-    call={() => api('DELETE /users/:name', { name })}
-    preview={() => api('GET /acls', { query: { principal: `User:${name}`, permission: 'allow' } })}
-    showPreview={({ items }) => <AclTable acls={items} empty={<p>The user has no grants.</p>} />}
+    call={(_values, { fingerprint }) => api('DELETE /users/:name', { name, query: seen({ fingerprint }) })}
+    preview={() => api('GET /users/:name', { name })}
+    showPreview={({ grants, schedules }) =>
+      <>
+        {schedules.length > 0 &&
+          <Notice tone='warning' title='Its schedules will be suspended:'>{schedules.join(', ')}.</Notice>}
+        <AclTable acls={grants} empty={<p>The user has no grants.</p>} />
+      </>}
     done={() => `Deleted ${name}.`}>
     <p>The user loses its login and its grants. Its denials and quotas stay, and apply to a new user of this name.</p>
   </Action>

@@ -89,6 +89,7 @@ export const handleListAudit: Handler<'listAudit'> = (exchange, { event, search,
   }
   const limit = bounded(wanted, linesMax)
   return askThreads(exchange, context, { kind: 'list-audit', event, search, limit }, replies => ({
-    lines: replies.flatMap(({ lines }) => lines).sort().reverse().slice(0, limit)
+    lines: replies.flatMap(({ lines }) => lines).sort().reverse().slice(0, limit),
+    sinceMs: Math.max(...replies.map(({ sinceMs }) => sinceMs))
   }))
 }

@@ -2,7 +2,7 @@
 import { nameIn, Operation, ResourceType } from '../../../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { sumFindings } from '../../../../security/audit-findings.ts'
-import { canonicalAddress } from '../../../../security/ip-address.ts'
+import { canonicalAddress } from '../../../../protocol/domain/ip-address.ts'
 import { checkLogins, reviewPrincipals } from '../../../../security/login-checks.ts'
 import { secretFingerprint } from '../../../../security/secret-fingerprint.ts'
 import { retryOwnerWarnings } from '../../../gateway/owner-warnings.ts'
