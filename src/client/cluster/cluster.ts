@@ -123,6 +123,8 @@ const coordinatorTopics = [groupsTopic.name, transactionsTopic.name]
 const topicResource = 2
 /** Kafka's default for max.message.bytes, used if the broker does not report the setting. */
 const defaultMessageBytesMax = 1048588
+/** What a client assumes of a topic whose settings it may not read. */
+export const hiddenLimit: SizeLimit = { bytesMax: defaultMessageBytesMax, ignoresIds: false, isLimitHidden: true }
 
 export class Cluster {
   readonly timeoutMs: number

@@ -9,7 +9,7 @@ import type { Cluster } from './cluster.ts'
 /** Returns the error for the first topic on which the client lacks the right, or which the broker cannot describe. */
 export async function rightProblem (
   cluster: Cluster,
-  right: 'Read' | 'Write',
+  right: 'Read' | 'Write' | 'DescribeConfigs',
   names: readonly string[]
 ): Promise<BrokerError | undefined> {
   const request = {

@@ -2,13 +2,14 @@
 import { systemClock } from '../../base/clock.ts'
 import { BoundedMap } from '../../base/collections/bounded.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
-import { BrokerError, lookupFailure, topicError } from '../errors/broker-error.ts'
+import { BrokerError, isDenial, lookupFailure, topicError } from '../errors/broker-error.ts'
 import { PartitionGoneError } from '../errors/partition-gone-error.ts'
-import type { Cluster, SizeLimit, TopicInfo } from './cluster.ts'
+import { type Cluster, hiddenLimit, type SizeLimit, type TopicInfo } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { isRetriable, lookUp, type Outage, retrying } from '../deadlines.ts'
 import { startTimer } from '../timers.ts'
 import { RequestSizes } from './request-sizes.ts'
+import { rightProblem } from './topic-rights.ts'
 
 export type KnownTopic = TopicInfo & SizeLimit
 
@@ -45,11 +46,6 @@ export class TopicRouter {
   readonly #inFlight = new Map<string, Promise<KnownTopic>>()
   /** Topic names, keyed by the first 8 digits of the topic id. */
   readonly #byPrefix = new Map<string, string>()
-  /**
-   * The topics whose size limit this client was not permitted to read. Brokers write each denial to the audit log, so
-   * denials are cached here for the full `ageMsMax`, even if the topic's metadata is refreshed more often.
-   */
-  readonly #denied = new Map<string, { readonly limit: SizeLimit, readonly untilMs: number }>()
   #list: Promise<TopicInfo[]> | undefined
 
   constructor (cluster: Cluster) {
@@ -105,15 +101,11 @@ export class TopicRouter {
     return topic
   }
 
+  /** A client that looks topics up often asks for its right first, because brokers audit each denial. */
   async #sizeLimit (name: string): Promise<SizeLimit> {
-    const denied = this.#denied.get(name)
-    if (denied !== undefined && systemClock.monotonicMs() < denied.untilMs) return denied.limit
-    const limit = await this.cluster.sizeLimit(name)
-    if (limit.isLimitHidden === true && this.cluster.topicAgeMsMax !== undefined) {
-      if (this.#denied.size >= topicsMax) this.#denied.clear()
-      this.#denied.set(name, { limit, untilMs: systemClock.monotonicMs() + ageMsMax })
-    }
-    return limit
+    const { cluster } = this
+    const isHidden = cluster.topicAgeMsMax !== undefined && isDenial(await rightProblem(cluster, 'DescribeConfigs', [name]))
+    return isHidden ? hiddenLimit : await cluster.sizeLimit(name)
   }
 
   /** Like {@link get}, but takes the first 8 digits of the topic id. */

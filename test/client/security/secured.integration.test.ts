@@ -57,7 +57,7 @@ t.test('the rights that the manual names are enough to release ordered slots', a
   t.same(await admin.releaseSlots(topic, { deleteMessages: true }), { freed: 1, kept: 0 })
 })
 
-t.test('a client that looks topics up often does not repeat a denied request for the size limit', async t => {
+t.test('a client that looks topics up often does not request a size limit that it may not read', async t => {
   await stage.addTopic('hidden')
   const login = await stage.addUser('poster')
   await stage.grant('poster', 'producer', { topic: ['hidden'] })
