@@ -173,7 +173,9 @@ t.test('a flood of routine changes is counted, and displaces no other change', a
 
 t.test('the recent entries say since when they are complete', async t => {
   const { audit, seen } = inMemory()
-  for (seen.wallMs = 1; seen.wallMs <= 600; seen.wallMs++) audit.denial(alice, { ...denial, resource: `${seen.wallMs}` })
+  for (seen.wallMs = 1; seen.wallMs <= 600; seen.wallMs++) {
+    audit.denial(alice, { ...denial, resource: `${seen.wallMs}` })
+  }
   const lastDroppedMs = 600 - audit.recent('access').length
   t.same(['access', null, 'change'].map(event => audit.recentSinceMs(event)), [lastDroppedMs, lastDroppedMs, 0])
 })

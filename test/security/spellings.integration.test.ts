@@ -15,7 +15,13 @@ import { checkSpellings, type Right } from './spellings.ts'
 
 const port = await freePort()
 const folder = await securityFolder(t, [`127.0.0.1:${port}`])
-const { address } = await openSecuredBroker(t, folder, { port, threads: 1, httpConsole: 'on', monitorIntervalMs: 5000, logDir: folder.dir })
+const { address } = await openSecuredBroker(t, folder, {
+  port,
+  threads: 1,
+  httpConsole: 'on',
+  monitorIntervalMs: 5000,
+  logDir: folder.dir
+})
 useVariables(t, { XDG_CONFIG_HOME: folder.dir, RINGMQ_PROFILE: folder.paths.profile })
 const client = new RingMQ({ brokers: address, ...folder.login() })
 t.teardown(async () => await client.close())

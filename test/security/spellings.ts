@@ -49,7 +49,9 @@ const rows: readonly Row[] = [
   right({ user: 'CN=*.example.com' }, 'allow User:CN=*.example.com Read Topic a literal *'),
   right({ user: 'spiffe://acme/shop' }, 'allow User:spiffe://acme/shop Read Topic a literal *'),
   right({ user: '*' }, 'allow User:* Read Topic a literal *'),
-  ...['', 'shop-*', 'oauth:*', 'OAuth:alice', 'Group:admins', 'User: alice', 'CN = mailer'].map(user => right({ user })),
+  ...['', 'shop-*', 'oauth:*', 'OAuth:alice', 'Group:admins', 'User: alice', 'CN = mailer'].map(user =>
+    right({ user })
+  ),
   ...['alicee', 'oath:alice', 'admin'].map(user => right({ user, permission: 'deny' })),
   right({ name: 'shop-*' }, 'allow User:alice Read Topic shop- prefixed *'),
   right({ name: 'shop-*', permission: 'deny' }, 'deny User:alice Read Topic shop- prefixed *'),

@@ -104,7 +104,8 @@ export class TopicRouter {
   /** A client that looks topics up often asks for its right first, because brokers audit each denial. */
   async #sizeLimit (name: string): Promise<SizeLimit> {
     const { cluster } = this
-    const isHidden = cluster.topicAgeMsMax !== undefined && isDenial(await rightProblem(cluster, 'DescribeConfigs', [name]))
+    const isHidden = cluster.topicAgeMsMax !== undefined &&
+      isDenial(await rightProblem(cluster, 'DescribeConfigs', [name]))
     return isHidden ? hiddenLimit : await cluster.sizeLimit(name)
   }
 

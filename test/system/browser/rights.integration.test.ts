@@ -67,7 +67,9 @@ t.test('users with few rights', { ...needsChromium, timeout: 600_000 }, async t 
       await root.fill({ Principal: 'oauth:anna', 'Resource name': 'shop-*' })
       await root.confirm('Add')
     }
-    await until(async () => (await send(address, '/ui/sign-in', { ca: folder.ca })).headers.location?.startsWith(issuer))
+    await until(async () =>
+      (await send(address, '/ui/sign-in', { ca: folder.ca })).headers.location?.startsWith(issuer)
+    )
     const anna = await Tab.open(t, browser, origin)
     anna.expectError(new RegExp(`^a request to ${issuer}/`))
     await anna.page.goto('/ui/topics')

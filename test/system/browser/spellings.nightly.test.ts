@@ -15,7 +15,12 @@ const labels = {
 
 t.test('the console', { ...needsChromium, timeout: 900_000 }, async t => {
   const folder = await securityFolder(t)
-  const { address } = await openSecuredBroker(t, folder, { threads: 1, httpConsole: 'on', monitorIntervalMs: 5000, logDir: folder.dir })
+  const { address } = await openSecuredBroker(t, folder, {
+    threads: 1,
+    httpConsole: 'on',
+    monitorIntervalMs: 5000,
+    logDir: folder.dir
+  })
   await using client = new RingMQ({ brokers: address, ...folder.login() })
   await client.admin().setUser('alice', { password: 'a password' })
   const login = { ca: folder.ca, auth: `admin:${folder.adminPassword}` }

@@ -65,7 +65,7 @@ const operation = v.picklist([
 const resourceType = v.picklist(['Topic', 'Group', 'Cluster', 'TransactionalId', 'DelegationToken', 'User'])
 const resourceName = doc(
   text(1),
-  '`shop-*` is a prefix, and `*` means all but tubes. The cluster is `kafka-cluster`, and a tube the topic `:tube:NAME`.'
+  '`shop-*` is a prefix, and `*` means all but tubes. The cluster is `kafka-cluster`, and a tube `:tube:NAME`.'
 )
 const patternType = v.picklist(['literal', 'prefixed'])
 const permission = v.picklist(['allow', 'deny'])

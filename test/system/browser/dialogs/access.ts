@@ -42,7 +42,7 @@ export const cases: readonly Case[] = [{
     await client.admin().createAcls([{ ...reading('planner', ':tube:plans'), operation: 'Write' }])
     t.match(await tab.confirmChanged('Delete user'), 'Tube plans')
     await using planner = new RingMQ({ brokers: address, timeout: '90s', ...folder.login('planner', password) })
-    await planner.jobs().setSchedule('nightly', { tube: 'plans', body: 'x' }, { every: '1d' })
+    await planner.jobs().setSchedule('nightly', { topic: 'plans', body: 'x' }, { every: '1d' })
     t.match(await tab.confirmChanged('Delete user'), 'nightly (tube plans)')
     await tab.confirm('Delete user')
     t.same(await client.admin().listAcls({ principal: 'planner' }), [])
