@@ -68,7 +68,7 @@ t.test('users with few rights', { ...needsChromium, timeout: 600_000 }, async t 
       await root.confirm('Add')
     }
     await until(async () =>
-      (await send(address, '/ui/sign-in', { ca: folder.ca })).headers.location?.startsWith(issuer)
+      (await send(address, '/ui/sign-in', { ca: folder.ca })).headers.location?.startsWith(issuer) === true
     )
     const anna = await Tab.open(t, browser, origin)
     anna.expectError(new RegExp(`^a request to ${issuer}/`))

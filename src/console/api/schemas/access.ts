@@ -83,7 +83,7 @@ export const getUser = endpoint({
   method: 'GET',
   path: '/users/:name',
   summary: 'Show the grants that deleting a user would remove, and the schedules that it would suspend',
-  right: 'Describe on the cluster; Read on the topic or tube of a schedule',
+  right: 'Describe on the cluster',
   params: ofUser,
   response: v.object({
     grants: v.array(acl),
