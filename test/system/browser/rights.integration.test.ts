@@ -110,7 +110,9 @@ t.test('users with few rights', { ...needsChromium, timeout: 600_000 }, async t 
     const team = await Tab.open(t, browser, origin)
     team.expectError(/status of 403/)
     let requests = 0
-    team.page.on('request', request => void (requests += Number(request.url().includes('/api/v1/dead-letters/'))))
+    team.page.on('request', request => {
+      if (request.url().includes('/api/v1/dead-letters/')) requests++
+    })
     await team.logIn('watcher', password, '/ui/dead-letters/shop-orders/shop-billing')
     await team.page.getByText('You may not see this').first().waitFor()
     const before = requests
