@@ -10,6 +10,7 @@ export const jobStates = ['ready', 'delayed', 'reserved', 'buried', 'blocked', '
 export const exactStates = [...jobStates, 'cancelled'] as const
 export const jobOutcomes = [undefined, 'completed', 'failed', 'cancelled'] as const
 export const childFailurePolicies = [undefined, 'fail', 'run'] as const
+export const pauseKinds = ['none', 'timed', 'endless'] as const
 export const tubeHolds = [undefined, 'pause', 'concurrency', 'rate', 'keyConcurrency', 'keyRate', 'keyHold'] as const
 
 /** In a request, an unknown code is read as null, for which the broker responds with INVALID_REQUEST. */

@@ -3,7 +3,6 @@
  * file exports is registered in `apis`.
  */
 import { defineApi } from '../api.ts'
-import { pauseKinds } from '../domain/job-bounds.ts'
 import {
   childFailurePolicies,
   exactStates,
@@ -14,6 +13,7 @@ import {
   keyRateLimits,
   orNull,
   ownRetries,
+  pauseKinds,
   reservedJob,
   retryToken,
   tubeHolds,

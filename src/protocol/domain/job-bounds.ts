@@ -32,9 +32,6 @@ export const jobBounds = {
 /** The duration reported for a tube that is paused indefinitely. It is the longest that beanstalkd can express. */
 export const endlessPauseMs = 1000 * (2 ** 32 - 1)
 
-/** On the wire, each is encoded by its position. */
-export const pauseKinds = ['none', 'timed', 'endless'] as const
-
 export const jobDefaults = { priority: 1024, ttrMs: 60_000 } as const
 
 export const isTubeName = (name: string): boolean => name !== '' && Buffer.byteLength(name) <= jobBounds.tubeBytesMax

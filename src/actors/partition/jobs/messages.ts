@@ -27,7 +27,7 @@ import {
 } from '../../../base/encoding/guards.ts'
 import type { ActorId } from '../../../base/ids.ts'
 import { Operation } from '../../../protocol/domain/acl.ts'
-import { isTubeName, jobBounds, pauseKinds } from '../../../protocol/domain/job-bounds.ts'
+import { isTubeName, jobBounds } from '../../../protocol/domain/job-bounds.ts'
 import { type FieldName, keyBytesMax } from '../../../protocol/domain/job-fields.ts'
 import { problemOfJobs } from '../../../protocol/domain/job-options.ts'
 import { type CountsOfKey, keyCountNames, recordStates } from '../../../protocol/domain/record-states.ts'
@@ -639,7 +639,7 @@ export const jobRequests = {
     /** Set to pause the tube until a later request resumes it. The tube then need not exist. */
     isEndless: optional(isBoolean),
     /** The pause that the tube must have. Other brokers never send it. */
-    ifPause: optional(oneOf(...pauseKinds)),
+    ifPause: optional(oneOf('none', 'timed', 'endless')),
     retry
   }),
   /** Lists one tube, or up to `limit` tubes if `tube` is ''. */

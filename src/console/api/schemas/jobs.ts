@@ -1,6 +1,6 @@
 /** The endpoints for tubes and jobs. */
 import * as v from 'valibot'
-import { jobBounds, pauseKinds } from '../../../protocol/domain/job-bounds.ts'
+import { jobBounds } from '../../../protocol/domain/job-bounds.ts'
 import {
   byOption,
   type FieldName,
@@ -10,7 +10,7 @@ import {
   longestOf
 } from '../../../protocol/domain/job-fields.ts'
 import { recordStates } from '../../../protocol/domain/record-states.ts'
-import { requestJobsMax } from '../../../protocol/jobs.ts'
+import { pauseKinds, requestJobsMax } from '../../../protocol/jobs.ts'
 import {
   boundedBytes,
   bytes,
