@@ -29,6 +29,7 @@ export async function* csvAsJson (batches: AsyncIterable<Line[]>): AsyncGenerato
       row = ''
       if (cells.join() === '') continue
       if (columns === undefined) {
+        if (text.trim().includes('\r')) throw wrongRow('the rows end with \\r alone')
         if (!isCsvHead(cells.join())) throw wrongRow(`the first row must begin with ${csvHead}`)
         columns = cells.length
       } else if (cells.length !== columns) throw wrongRow(`it has ${cells.length} cells instead of ${columns}`)

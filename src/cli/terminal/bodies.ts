@@ -31,8 +31,9 @@ const rawAdvice = 'or add --raw to store the bytes as they are'
 export async function* readLines (input: AsyncIterable<Buffer>, options: LineOptions): AsyncGenerator<Line[]> {
   if (options.raw === true) return yield* split(input, options.bytesMax)
   const { isParsed = false } = options
-  /** Whether the input is JSON Lines, which its first visible line decides. */
+  /** Whether the input is JSON Lines, which its first visible line decides, unless that is a comment. */
   let isJson: boolean | undefined
+  let comment: Line | undefined
   /** Lines whose meaning depends on whether another follows: blank ones, or a list that may be the whole input. */
   let held: Line[] = []
   for await (const batch of split(asUtf8(input), options.bytesMax)) {
@@ -47,9 +48,11 @@ export async function* readLines (input: AsyncIterable<Buffer>, options: LineOpt
         continue
       }
       if (number <= openingLines || isJson === undefined || (isJson && !isClosing(line.bytes.at(-1)))) checkLine(line)
-      if (isJson === undefined) {
-        const text = line.bytes.toString().trim()
+      const text = isJson === undefined ? line.bytes.toString().trim() : undefined
+      if (text !== undefined && !isParsed && commentStart.test(text)) comment ??= line
+      else if (text !== undefined) {
         isJson = isParsed || (jsonStart.test(text) && isClosing(text.charCodeAt(text.length - 1)))
+        if (isJson && comment) throw usageError(`line ${comment.number} is not JSON; remove it, ${rawAdvice}`)
         if (isJson) held = []
         if (isJson && !isParsed && text.startsWith('[')) {
           held.push(line)
@@ -115,6 +118,9 @@ const isBlank = (line: Buffer): boolean =>
   !line.some(byte => byte > 0x20 && byte < 0x7f) && line.toString().trim() === ''
 
 const isClosing = (character: number | undefined): boolean => character === 0x7d || character === 0x5d
+
+/** It also matches a fence of Markdown, which is easily copied along. */
+const commentStart = /^(\/\/|#|```)/
 
 /** It does not match a line of a log, such as "[INFO] started" or "[12:00:00,123] started". */
 const jsonStart = /^(\{|\[\s*([[\]{"]|$|(-?[\d.]+|true|false|null)\s*(,|\]$|$)))/

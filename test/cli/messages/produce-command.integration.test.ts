@@ -166,7 +166,10 @@ t.test("each whole form of the console's export is imported with the oldest mess
   }
   t.match(await importOf('truncate=3', 'cut'), { code: exitCode.usage, stderr: /cut off.*no message is stored/ })
   t.match(await importOf('format=csv&limit=1', 'cut', 'json'), { code: exitCode.usage, stderr: /use --from-csv/ })
-  writeFileSync(path, readFileSync(path).subarray(0, -5))
+  const csv = readFileSync(path, 'utf8')
+  writeFileSync(path, csv.replaceAll('\n', ''))
+  t.match(await run('produce cut --from-csv --file', path), { code: exitCode.usage, stderr: /\\r alone/ })
+  writeFileSync(path, csv.slice(0, -5))
   t.match(await run('produce cut --from-csv --file', path), { code: exitCode.usage, stderr: /quote is not closed/ })
 })
 

@@ -28,7 +28,11 @@ const savers: Record<string, (text: string) => string | Buffer> = {
 }
 
 t.test('however the lines are saved and the chunks are cut, the bodies are the same', async t => {
-  const samples = [['{"to":"Zoë 🙂"}', '{"a":[1]}'], ['[1,2]', '[{}]'], ['', '[INFO] a {', '', ' [12:00:00,1] b,']]
+  const samples = [
+    ['{"to":"Zoë 🙂"}', '{"a":[1]}'],
+    ['[1,2]', '[{}]'],
+    ['', '# a', '[INFO] a {', '', ' [12:00:00,1] b,']
+  ]
   for (const [form, save] of Object.entries(savers)) {
     for (const lines of samples) {
       for (const bytes of [3, 1000]) t.strictSame(await linesOf(save(`${lines.join('\n')}\n`), bytes), lines, form)
@@ -47,6 +51,7 @@ t.test('input that would become broken bodies is refused before its first line',
     [utf16(`\ufeff\r\n${JSON.stringify([json], null, 4)}`), /line 2 is only a part/],
     [`// a comment\n${JSON.stringify(json, null, 2)}`, /line 2 is only a part/],
     ['{"a": {"b": 1}\n, "c": 2}', /line 1 is only a part/],
+    ['```json\n{}\n```', /line 1 is not JSON/],
     ['[1,\n2]', /line 1 is only a part/],
     ['{"a":1},\n{"a":2}', /line 1 is only a part/],
     [`${'{}\n'.repeat(20)}{"a": "cut o\n`, /line 21 is only a part/],
