@@ -9,7 +9,7 @@ import { allGroups, groupPositions } from './groups.ts'
 import { logsOf } from './lags.ts'
 import { offsetsAt, sizesOf } from './partitions.ts'
 import { allTotals } from './pending.ts'
-import { mayRead } from './rights.ts'
+import { ownRights } from './rights.ts'
 import { schedulePage, topicSources } from './schedules.ts'
 import { configsOf } from './settings.ts'
 import { type Survey, total } from './survey.ts'
@@ -24,7 +24,7 @@ export async function contentsOf (survey: Survey, topic: TopicInfo): Promise<Top
   const [{ starts, ends }, positions, pending] = await Promise.all([
     logsOf(survey, [topic]),
     groupPositions(survey, await allGroups(survey, { topicFilter: name })),
-    !topic.internal && await mayRead(survey.context, name) ? pendingIn(survey, topic) : undefined
+    !topic.internal && (await ownRights(survey.context)).onTopic('Read', name) ? pendingIn(survey, topic) : undefined
   ])
   const ranges = partitions.flatMap(({ index: partition }) => {
     const [start, end] = [starts.get(name, partition), ends.get(name, partition)]
