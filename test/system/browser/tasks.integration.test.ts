@@ -360,6 +360,7 @@ const tasks: Record<string, Task> = {
   },
 
   async 'sees no alarm for a paused schedule whose runs wait' (t, { tab, queue }) {
+    await queue.put('rest', 'a')
     await queue.setSchedule('resting', { topic: 'rest', body: '' }, { every: '1s', overlap: 'wait' })
     await queue.pauseSchedule('resting')
     // The first run is long overdue, as after a pause of some length.
