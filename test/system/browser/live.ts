@@ -75,6 +75,8 @@ function viewOf (address: string): string {
 export async function checkLiveViews (t: Test, site: Site, links: string): Promise<string[]> {
   await fillScreens(site)
   const tab = await site.openTab(t)
+  // Dozens of pages that all poll would need a large machine, so each is hidden until its turn.
+  await tab.page.context().addInitScript("Object.defineProperty(document, 'hidden', { value: true, writable: true })")
   const [found, pages] = [new Map([['/ui', '/ui']]), new Map<string, Page>()]
   for (const [view, address] of found) {
     const page = await tab.page.context().newPage()
@@ -95,7 +97,11 @@ export async function checkLiveViews (t: Test, site: Site, links: string): Promi
         notice: await front.getByText('This is stale data').first().isVisible(),
         heading: await page.locator('.heading .freshness').innerText() === 'Stale'
       })
+      await page.evaluate('document.hidden = false')
+      // One page waits for its timer. The others refresh at once, as they do when their user comes back.
+      if (view !== '/ui') await page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
       await eventually(t, read, { notice: isOld, heading: isOld }, `${view} ${when}`)
+      await page.evaluate('document.hidden = true')
     }
   }
   site.proxy.goAway()
