@@ -84,3 +84,6 @@ export function shortFact (fact: unknown): unknown {
   for (const byte of new TextEncoder().encode(json)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n)
   return `#${hash.toString(36)}`
 }
+
+/** How often an idle stream sends an event, by which its client and proxies can tell it from a lost connection. */
+export const heartbeatMs = 5000

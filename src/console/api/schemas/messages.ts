@@ -7,6 +7,7 @@ import {
   bytesIn,
   doc,
   duration,
+  type Gap,
   idempotencyHeader,
   incomplete,
   int32,
@@ -15,6 +16,7 @@ import {
   moment,
   paging,
   payload,
+  type Problem,
   showing,
   text,
   whole
@@ -233,6 +235,11 @@ export const exportMessages = endpoint({
   },
   response: ['application/x-ndjson', 'text/csv']
 })
+
+/** The last line of an export with `summary`. */
+export type ExportSummary =
+  { readonly messages: number, readonly done: boolean, readonly incomplete: readonly Gap[] } |
+  { readonly problem: Problem }
 
 const ofMessage = { ...ofPartition, offset: whole(0, 1e15) }
 

@@ -4,7 +4,7 @@
  */
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { ExportSummary } from '../../../api/schemas/streams.ts'
+import type { ExportSummary } from '../../../api/schemas/messages.ts'
 import { Button, Notice, Segments } from '../../components/basics.tsx'
 import { Command } from '../../components/code.tsx'
 import { announce, closeDialog, Dialog } from '../../components/dialog.tsx'

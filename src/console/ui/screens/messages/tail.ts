@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { Gap } from '../../../api/schemas/common.ts'
 import type { Message } from '../../../api/schemas/messages.ts'
-import { heartbeatMs } from '../../../api/schemas/streams.ts'
+import { heartbeatMs } from '../../../api/schemas/endpoint.ts'
 import { api, type QueryFor } from '../../state/api.ts'
 import { nowMs } from '../../state/clock.ts'
 import { useMe } from '../../state/me.ts'
