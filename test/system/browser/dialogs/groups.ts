@@ -180,7 +180,8 @@ export const cases: readonly Case[] = [{
     await tab.visit('/ui/connections?filter=visitor')
     await tab.control(/^Close the connection/, tab.page.getByRole('row', { name: 'visitor' }).first()).click()
     await first.close()
-    await using _second = await connect()
+    const second = await connect()
     await t.rejects(tab.confirm('Disconnect'), /Failed/)
+    await second.close()
   }
 }]
