@@ -71,7 +71,7 @@ t.test('each route works with its documented rights, and a denial changes nothin
     const succeeds = async (more?: object): Promise<string> => {
       const { status, response } = await send(await userWith(...rights), more)
       // A single broker cannot be drained or removed, so these routes name one that does not exist, like the webhook.
-      const namesNothing = isOfCluster && /\b99\b|^\/moves\/|^\/alerts\/test/.test(request) &&
+      const namesNothing = isOfCluster && /\b99\b|^\/moves\/|^\/alerts\/test|^\/cluster\/rebalance ""/.test(request) &&
         (status === 404 || status === 409)
       if (status >= 300 && !namesNothing) problems.push(`fails: ${response}`)
       return response

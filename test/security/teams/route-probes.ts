@@ -62,6 +62,7 @@ const details: Readonly<Record<string, Details>> = {
   'GET /jobs/:id/result': { job: 'done' },
   'GET /jobs/:id/children': { job: 'parent' },
   'POST /flows': { ...work, body: { tube: blue, children: [{ tube: blue }] } },
+  'GET /retention-losses': { query: 'cleanup.policy=compact' },
   'GET /timetable': { query: 'every=1h' },
   'PUT /topics/:topic/schedules/:name': { body: { every: '3000d', value: 'other' } },
   'PUT /tubes/:tube/schedules/:name': { body: { every: '3000d', body: 'other' } },

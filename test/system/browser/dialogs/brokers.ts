@@ -167,7 +167,7 @@ export const cases: readonly Case[] = [{
     await tab.open(`/ui/brokers/${id}`, 'Remove')
     await adminOf(scene).drain(id, false)
     await pile(scene, 'late', id)
-    tab.expectError(/status of 400 .*\/brokers\/\d+$|status of 503 .*\/history\?/)
+    tab.expectError(/status of 400 .*\/brokers\/\d+$/)
     await t.rejects(tab.confirm('Remove'), /Failed/)
     await scene.client.admin().deleteTopic('late')
     await adminOf(scene).drain(id, true)

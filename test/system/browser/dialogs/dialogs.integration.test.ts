@@ -11,7 +11,8 @@ const selected = new RegExp(process.env.DIALOGS ?? '')
 
 t.test('beside a second user', needsChromium, async t => {
   const scene = await openScene(t)
-  scene.tab.expectError(/status of 40[49] /)
+  // A page's refresh may meet a coordinator that is still starting. A confirmation that fails is noticed anyway.
+  scene.tab.expectError(/status of (404|409|503) /)
   for (const { dialog, title, run } of cases.filter(({ dialog }) => selected.test(dialog))) {
     await t.test(`${dialog} ${title}`, async t => {
       await run(t, scene)
