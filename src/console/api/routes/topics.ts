@@ -161,7 +161,7 @@ async function describe (
   const topicFilter = topics.length === 1 ? topics[0]!.name : undefined
   const readLags = async () => {
     const positions = await groupPositions(survey, await allGroups(survey, { topicFilter }))
-    lacksGroups = survey.gaps.length > 0
+    lacksGroups = survey.gaps.some(({ code }) => code !== 'NOT_ALLOWED')
     const logs = await logsOf(survey, topics)
     const lags = await lagsOf(survey, logs, positions, limits)
     const [stored] = isCounting ? await Promise.all([countStored(survey, logs), countUnread(survey, logs, lags)]) : []
