@@ -12,7 +12,7 @@ import { apis } from '../../../src/protocol/apis.ts'
 import { apiOf, okOf } from '../../console/api/kit.ts'
 import { open } from '../../console/http-kit.ts'
 import { putParent, putSecret } from '../job-kit.ts'
-import { sharedPassword } from '../raw-users.ts'
+import { createUsers, sharedPassword } from '../raw-users.ts'
 import { blue, type Outcome, type Probe, type Teams } from './teams.ts'
 
 interface Details {
@@ -175,6 +175,7 @@ async function filled (teams: Teams, path: string, { job, spoils }: Details): Pr
   const values: Record<string, string | number> = { ...names, key: 'one', idempotencyKey: `own-${trials}`, id: 99 }
   if (path.startsWith('/jobs/')) return await filledWithJob(teams, path, job)
   if (path.startsWith('/transactions/')) values.id = blue
+  if (path.startsWith('/users/')) await createUsers(scene.admin, [names.name])
   if (path.startsWith('/connections/')) {
     await teams.beanstalkd('blue-app').ask('list-tube-used')
     const { items } = await okOf(apiOf(teams.broker.address, teams.httpLogin('operator')))(
