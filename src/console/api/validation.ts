@@ -65,7 +65,7 @@ function adapted (place: string, declared: Typed | undefined, value: unknown): u
 
 /** A missing list without a default means "all", whereas Go writes null for a list with nothing in it. */
 const isUnsetByNull = (field: Typed | undefined): boolean =>
-  field?.type === 'optional' && field.wrapped!.type !== 'nullable' &&
+  field?.type === 'optional' && !v.is(field as v.GenericSchema, null) &&
   (field.wrapped!.type !== 'array' || field.default !== undefined)
 
 /** Returns the first alternative that has the shape of the list or object. */

@@ -76,9 +76,11 @@ export function Action<Result, Preview> (props: ActionProps<Result, Preview>): V
   const edited = useRef(new Set<string>()).current
 
   const read = (): void => {
+    // A field that has the focus reports its change while the closed dialog is being removed.
+    if (form.current === null) return
     const next = {
-      values: valuesOf(form.current!),
-      isValid: form.current!.querySelector(':invalid:not([name=confirm])') === null
+      values: valuesOf(form.current),
+      isValid: form.current.querySelector(':invalid:not([name=confirm])') === null
     }
     setForm(previous => JSON.stringify(previous) === JSON.stringify(next) ? previous : next)
   }
@@ -101,11 +103,8 @@ export function Action<Result, Preview> (props: ActionProps<Result, Preview>): V
     setSending(true)
     setProblem(undefined)
     try {
-      let warning: string | undefined
-      const result = await send(props.call(sent, preview.data!, edited), undefined, text => {
-        warning = text
-      })
-      warning ??= props.warning?.(result)
+      const result = await send(props.call(sent, preview.data!, edited))
+      const warning = props.warning?.(result)
       announce(props.done(result, sent))
       // The user may have closed this dialog and opened another while the request was in flight.
       if (form.current !== null) {

@@ -24,13 +24,15 @@ export function Settings (
         {
           title: 'Name',
           width: 290,
+          wraps: true,
           value: setting => setting.name,
           cell: ({ name }) => <code title={name}>{name}</code>
         },
-        { title: 'Value', width: 180, cell: readable },
+        { title: 'Value', width: 180, wraps: true, cell: readable },
         {
           title: 'Source',
           width: 150,
+          isMinor: true,
           value: setting => setting.source,
           cell: ({ source }) =>
             <span title={source}>

@@ -70,6 +70,9 @@ const rowPixels = 44
 const wholeRowsMax = 100
 const collator = new Intl.Collator('en', { numeric: true })
 
+/** Whether the style sheets use their layout for phones. */
+export const isNarrow = (): boolean => matchMedia('(width < 820px)').matches
+
 export const noMatch = <Empty icon='search' title='Nothing matches the filter'>Shorten or clear it.</Empty>
 
 export function Table<Row> (props: TableProps<Row>): VNode {
@@ -160,8 +163,8 @@ function Heading<Row> (
   </th>
 }
 
-function classOf ({ isNumber, isMinor }: { isNumber?: boolean, isMinor?: boolean }): string {
-  return `${isNumber ? 'number' : ''} ${isMinor ? 'minor' : ''}`
+function classOf<Row> ({ title, isNumber, isMinor }: Column<Row>): string {
+  return `${isNumber ? 'number' : ''} ${isMinor ? 'minor' : ''} ${title === 'Actions' ? 'pinned' : ''}`
 }
 
 function sorted<Row> (rows: Row[], columns: ReadonlyArray<Column<Row>>, sort: string): Row[] {
@@ -175,10 +178,10 @@ function sorted<Row> (rows: Row[], columns: ReadonlyArray<Column<Row>>, sort: st
     .map(({ row }) => row)
 }
 
-/** Changes the columns' own widths only if those cut something. */
+/** Changes the columns' own widths only if those cut something, or push a column out of view. */
 function useFittedColumns (
   scroller: RefObject<HTMLDivElement | null>,
-  columns: ReadonlyArray<{ readonly title: string, readonly width?: number }>,
+  columns: ReadonlyArray<{ readonly title: string, readonly width?: number, readonly wraps?: boolean }>,
   content: readonly unknown[]
 ): void {
   // A column's need never shrinks, so that the table stays calm while figures change or rows scroll by.
@@ -199,8 +202,13 @@ function useFittedColumns (
         return needsByTitle.get(title)!
       })
       table.classList.remove('measured')
-      if (needs.some((need, index) => need > widths[index]!)) {
-        const fitted = fairWidths(needs, columns.map(({ width }) => width ?? flexiblePixelsMin), clientWidth)
+      if (needs.some((need, index) => need > widths[index]!) || table.offsetWidth > clientWidth) {
+        // On a phone, text gives way to figures and buttons, and most of all in a preview.
+        const textPixels = isNarrow() && table.closest('form') ? flexiblePixelsMin / 2 : flexiblePixelsMin
+        const floors = columns.map(({ width = textPixels, wraps }) =>
+          wraps && isNarrow() ? Math.min(width, textPixels) : width
+        )
+        const fitted = fairWidths(needs, floors, clientWidth)
         for (const [index, { style }] of headings.entries()) style.setProperty('--fitted', `${fitted[index]}px`)
         table.classList.add('fitted')
       }

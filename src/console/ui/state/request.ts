@@ -2,6 +2,7 @@
 import { type Call, urlOf } from '../text/command.ts'
 import { followClock } from './clock.ts'
 import { knownDenial, noteRights } from './denials.ts'
+import { inFormTerms } from './form-terms.ts'
 import { Store } from './store.ts'
 
 /** The login methods that the broker offers, or undefined if no login is needed. Setting this shows the login form. */
@@ -41,15 +42,8 @@ export class Problem extends Error {
 
 const timeoutMs = 45_000
 
-/**
- * @param onWarning  is told if a change has succeeded with a warning
- * @throws Problem
- */
-export async function send<Result> (
-  call: Call<Result>,
-  signal?: AbortSignal,
-  onWarning?: (text: string) => void
-): Promise<Result> {
+/** @throws Problem */
+export async function send<Result> (call: Call<Result>, signal?: AbortSignal): Promise<Result> {
   const denial = knownDenial(call)
   if (denial !== undefined) throw new Problem(403, denial)
   let response: Response
@@ -75,8 +69,7 @@ export async function send<Result> (
     const outcome = call.method === 'GET' ? '' : ' The request may or may not have taken effect.'
     throw new Problem(0, `The broker does not respond. Check that it runs and that you can reach it.${outcome}`)
   }
-  const [body, warning] = [parsed(text), response.headers.get('ringmq-warning')]
-  if (warning !== null) onWarning?.(warning)
+  const body = parsed(text)
   noteRights(call, response.status, body)
   if (response.ok && (body !== undefined || text === '')) return body as Result
   // The body may not be the broker's JSON error, because a proxy in front of the broker may have responded.
@@ -84,7 +77,8 @@ export async function send<Result> (
   if (logins !== undefined) signInUrl.set(signIn)
   if (response.status === 401) loginsOffered.set(logins ?? loginsOffered.value ?? ['password'])
   const foreign = `The response (status ${response.status}) is not RingMQ's. Check the proxy in front of it.`
-  throw new Problem(response.status, detail ?? title ?? foreign, code)
+  const message = detail ?? title ?? foreign
+  throw new Problem(response.status, response.status === 400 ? inFormTerms(message) : message, code)
 }
 
 function parsed (text: string): unknown {

@@ -8,7 +8,7 @@ import { AddressForm, Input, Row } from '../../components/fields.tsx'
 import { Icon } from '../../components/icon.tsx'
 import { Loaded } from '../../components/page.tsx'
 import { Pager } from '../../components/pager.tsx'
-import { actionsColumn, linkColumn, numberColumn, Table, timeColumn } from '../../components/table.tsx'
+import { actionsColumn, isNarrow, linkColumn, numberColumn, Table, timeColumn } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api } from '../../state/api.ts'
 import { refreshAll, usePolled } from '../../state/polling.ts'
@@ -161,9 +161,12 @@ function JobTable ({ items, list, empty }: { items: readonly Job[], list: JobLis
         {
           title: 'Body',
           cell: job =>
-            <a class='plain' href={hrefWith({ job: job.id })} tabIndex={-1}>
-              {job.body === null ? <span class='muted'>not kept</span> : <Excerpt bytes={job.body} />}
-            </a>
+            <>
+              <a class='plain' href={hrefWith({ job: job.id })} tabIndex={-1}>
+                {job.body === null ? <span class='muted'>not kept</span> : <Excerpt bytes={job.body} />}
+              </a>
+              {job.error !== null && isNarrow() && <div class='second'>{job.error}</div>}
+            </>
         },
         items[0]?.state === 'done' && { title: 'Result', cell: job => <JobResult job={job} /> },
         items.some(job => job.error !== null) &&
