@@ -7,8 +7,12 @@ import { conflict, invalid } from '../problem.ts'
 
 export type Positions = ReadonlyMap<number, number>
 
-export const formatCursor = ({ id, partitions }: TopicInfo, positions: Positions): string =>
-  [id.slice(0, 8), ...partitions.map(({ index }) => positions.get(index)?.toString(36) ?? '')].join('.')
+/** A tail also has positions in the partitions that were added after it had looked the topic up. */
+export function formatCursor ({ id, partitions }: TopicInfo, positions: Positions): string {
+  const parts = partitions.map(() => '')
+  for (const [partition, offset] of positions) parts[partition] = offset.toString(36)
+  return `${id.slice(0, 8)}.${parts.join('.')}`
+}
 
 /** @throws Refusal */
 export function parseCursor ({ id, name }: TopicInfo, cursor: string): Positions {

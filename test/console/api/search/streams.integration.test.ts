@@ -17,8 +17,12 @@ async function fill (topic: string, values: readonly string[]): Promise<void> {
 /** Reads a tail up to the message with the value `last`. */
 async function eventsOf (path: string, last: string, lastEventId?: string) {
   const headers: Record<string, string> = lastEventId === undefined ? {} : { 'last-event-id': lastEventId }
+  return await eventsIn(await open(broker.address, `/api/v1/topics/${path}`, { headers }), last)
+}
+
+async function eventsIn (stream: AsyncIterable<Buffer>, last: string) {
   let text = ''
-  for await (const chunk of await open(broker.address, `/api/v1/topics/${path}`, { headers })) {
+  for await (const chunk of stream) {
     text += chunk
     if (text.includes(`"text":${JSON.stringify(last)}`) && text.endsWith('\n\n')) break
   }
@@ -47,6 +51,17 @@ await t.test('a tail that continues counts what was deleted, and reads an added 
   await client.producer().send({ topic: 'changed', partition: 1, value: 'added' })
   const events = await eventsOf('changed/messages/tail', 'added', first!.id)
   t.same(events.map(({ says }) => says), ['skipped 9', 'added'])
+})
+
+await t.test('a tail that has found an added partition by itself continues there too', async t => {
+  await fill('grown', ['old'])
+  const send = async (value: string) => await client.producer().send({ topic: 'grown', partition: 1, value })
+  const stream = await open(broker.address, '/api/v1/topics/grown/messages/tail')
+  await okOf(api)('POST /topics/grown/partitions', { total: 2 })
+  await send('first')
+  const [first] = await eventsIn(stream, 'first')
+  await send('second')
+  t.same((await eventsOf('grown/messages/tail', 'second', first!.id)).map(({ says }) => says), ['second'])
 })
 
 await t.test('the summary of an export says what it has, what it lacks, or why it has ended', async t => {
