@@ -4,6 +4,7 @@
  * the web UI can import their types.
  */
 import type * as v from 'valibot'
+import { murmur2 } from '../../../base/encoding/murmur2.ts'
 
 export type Fields = v.ObjectEntries
 
@@ -72,17 +73,15 @@ export function nameOf (segment: string): string {
   return needsTilde.test(name) ? name.replace('~', '') : name
 }
 
-/** Returns a fact as it is, or a hash (FNV-1a) of it if it is too long for the parameter `seen` of a URL. */
+/** Returns a fact as it is, or a hash of it if it is too long for the parameter `seen` of a URL. */
 export function shortFact (fact: unknown): unknown {
   const json = JSON.stringify(
     fact ?? null,
     (_name, value: unknown) =>
       value?.constructor === Object ? Object.entries(value).sort(([a], [b]) => a < b ? -1 : 1) : value ?? null
   )
-  if (json.length <= 200) return fact
-  let hash = 0xcbf29ce484222325n
-  for (const byte of new TextEncoder().encode(json)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n)
-  return `#${hash.toString(36)}`
+  // A page that is served without TLS has no `crypto.subtle`.
+  return json.length <= 200 ? fact : `#${(murmur2(new TextEncoder().encode(json)) >>> 0).toString(36)}`
 }
 
 /** How often an idle stream sends an event, by which its client and proxies can tell it from a lost connection. */
