@@ -353,7 +353,9 @@ export const jobTubes = defineApi({
       attempts: struct(countsBy(['completed', 'retried', 'failed', 'stalled', 'postponed', 'cancelled'])).nullable()
         .tagged(12),
       /** The jobs of the request's `key`, counted as those of the tube are. */
-      ofKey: struct(countsBy([...exactStates, 'givenUp'])).nullable().tagged(13)
+      ofKey: struct(countsBy([...exactStates, 'givenUp'])).nullable().tagged(13),
+      /** As `buriedUntilMs`, it selects the jobs that `buried` counts, however the clocks of brokers differ. */
+      lastBuriedMs: int64().tagged(14)
     }).or([]),
     /** The number of tubes that `limit` left out. */
     omitted: int32().or(0),

@@ -1,17 +1,21 @@
 /** Jobs, tubes, schedules and delayed messages change only as they were seen. The leader checks that atomically. */
 import t from 'tap'
+import { systemClock } from '../../../src/base/clock.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
 import { parseMessageId } from '../../../src/client/delayed/message-id.ts'
+import { api as routes } from '../../../src/console/api/app.ts'
 import { clientsOn } from '../../../src/console/route-context.ts'
 import { openBroker, temporaryFolder } from '../../broker/kit.ts'
+import { override } from '../../support/override.ts'
 import { apiOf, okOf } from './kit.ts'
 
 const broker = await openBroker(t, { dataDir: await temporaryFolder(t), threads: 1, httpConsole: 'auto' })
 const api = apiOf(broker.address)
 const ok = okOf(api)
 const cluster = new Cluster(clusterAt({ brokers: broker.address }))
-const { jobs, dependencies: { delayed } } = clientsOn(cluster)
+const clients = clientsOn(cluster)
+const { jobs, dependencies: { delayed } } = clients
 t.teardown(() => cluster.close())
 
 const changed = { code: 'INVALID_UPDATE_VERSION' }
@@ -69,6 +73,29 @@ t.test('of several requests that have seen the same, one succeeds', async t => {
     await ok(`DELETE ${path}?${seen({ version: current })}`)
     t.has((await api(`PUT ${path}?${seen({ version: current })}`, { every: '1d' })).json, { code: 'CHANGED' })
   }
+})
+
+t.test("a kick takes the jobs of its preview, whatever the clock of the console's broker says", async t => {
+  const bury = async (): Promise<number> => {
+    const { id } = await ok('POST /tubes/skewed/jobs', 'a')
+    await ok(`POST /jobs/${id}/bury`)
+    return id
+  }
+  /** Runs the route in this process, whose clock differs from the leader's. */
+  const previewAt = async (skewMs: number) => {
+    override(t, systemClock, { wallMs: () => Date.now() + skewMs })
+    const context = { ...clients, body: Buffer.from('{"dryRun":true}'), signal: new AbortController().signal }
+    const request = new Request('http://localhost/api/v1/tubes/skewed/kick', { method: 'POST' })
+    const { count, atMs } = await (await routes.fetch(request, { context })).json() as any
+    return { limit: count, buriedUntil: atMs }
+  }
+  await bury()
+  t.has(await ok('POST /tubes/skewed/kick', await previewAt(-60_000)), { count: 1 }, 'a clock that is behind')
+  const shown = await bury()
+  const preview = await previewAt(60_000)
+  await ok(`POST /jobs/${shown}/delete`)
+  await bury()
+  t.has(await ok('POST /tubes/skewed/kick', preview), { count: 0 }, 'a clock that is ahead')
 })
 
 t.test('creating a schedule makes no twin in another partition, and no topic', async t => {

@@ -287,6 +287,8 @@ const isTubeCounts = shapeOf({
    * front are examined.
    */
   oldestReadyMs: isAmount,
+  /** No job that `buried` counts was buried later. */
+  lastBuriedMs: optional(isAmount),
   /** The number of workers' requests that are waiting to reserve a job from this tube. */
   waiting: isCount,
   /** How many connections put jobs into this tube (`using`) and reserve from it (`watching`); see `use-tubes`. */

@@ -3,7 +3,6 @@ import { keyRateProblem } from '../../../protocol/domain/key-rate.ts'
 import { jobsTopic } from '../../../protocol/domain/internal-topics.ts'
 import { endlessPauseMs, jobBounds, jobDefaults } from '../../../protocol/domain/job-bounds.ts'
 import { recordCounts } from '../../../protocol/domain/record-states.ts'
-import { systemClock } from '../../../base/clock.ts'
 import { cryptoRandom, uint53 } from '../../../base/prng.ts'
 import { shown } from '../../../client/errors/error.ts'
 import type { ClaimedJob, JobState, SearchStep, SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'
@@ -138,8 +137,8 @@ export const jobRoutes = [
   route(schemas.kickJobs, async (context, { params: { tube }, body: { limit = Infinity, buriedUntil, dryRun } }) => {
     if (dryRun && buriedUntil !== undefined) throw invalid('a dry run cannot count by buriedUntil; leave it out')
     await explainDenial(context, 'Alter', 'tube', tube)
-    const count = Math.min(limit, (await requireTube(context, tube)).buried)
-    const atMs = Math.ceil(systemClock.wallMs())
+    const { buried, lastBuriedMs: atMs } = await requireTube(context, tube)
+    const count = Math.min(limit, buried)
     if (dryRun || count === 0) return { executed: !dryRun, count, atMs }
     return { executed: true, count: (await context.jobs.kick(tube, count, buriedUntil)).kicked, atMs }
   }),
@@ -269,7 +268,7 @@ async function requireTube (context: RouteContext, name: string, withEmptied = f
 }
 
 function showTube (tube: TubeCounts, sample: Samples): schemas.Tube {
-  const { urgent, using, watching, pauses, pauseMs, givenUp, ofKey, ...facts } = tube
+  const { urgent, using, watching, pauses, pauseMs, givenUp, ofKey, lastBuriedMs, ...facts } = tube
   const [inRate, outRate] = [sample('tube.put', tube.name), sample('tube.deleted', tube.name)]
   const isPauseEndless = tube.pauseLeftMs === endlessPauseMs
   return {

@@ -95,7 +95,7 @@ t.test('a tube shows its counts, its users and its pause', async t => {
   const totals = { put: 8, deleted: 1, timeouts: 0, pauses: 1, exhausted: 0, completed: 0 }
   const pause = { heldBy: 'pause', pauseMs: 700, pauseLeftMs: 690 }
   const users = { waiting: 1, using: 3, watching: 4 }
-  t.strictSame((await jobs.tubes('default')).map(({ figures, ...tube }) => tube), [{
+  t.strictSame((await jobs.tubes('default')).map(({ figures, lastBuriedMs, ...tube }) => tube), [{
     name: 'default',
     ...states,
     cancelled: 0,

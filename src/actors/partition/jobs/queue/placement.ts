@@ -102,6 +102,7 @@ export class Placement {
     switch (state) {
       case SlotState.job: {
         const tube = this.#placeJob(slot)
+        tube.lastBuriedMs = Math.max(tube.lastBuriedMs, slots.due(slot))
         cancellations.placed(slot)
         claims.markReady(tube, out)
         return tube
@@ -118,6 +119,7 @@ export class Placement {
         return this.#placeJob(slot)
       case SlotState.buried: {
         const tube = this.#placeJob(slot)
+        tube.lastBuriedMs = Math.max(tube.lastBuriedMs, slots.due(slot))
         cancellations.placed(slot)
         return tube
       }

@@ -139,6 +139,8 @@ export class Tube implements HeapItem {
   /** The index of the tube's pause record in the job store, or -1 if the tube is not paused. */
   pause = -1
   pauseMs = 0
+  /** The latest time of burial that this leader has seen in the tube. */
+  lastBuriedMs = 0
   /** The numbers of connections that put jobs into the tube (`using`) and that claim jobs from it (`watching`). */
   using = 0
   watching = 0
