@@ -47,10 +47,8 @@ export async function readRetries (
   const names = new Set(
     byTopic.keys().map(topic => topic.endsWith(suffix) ? topic : derivedName({ topic, group }, retrySuffix))
   )
-  // Asking by name would leave a denial in the audit log for each group that has no such topic. A name that was too
-  // long has lost its group.
-  const common = names.values().every(name => name.endsWith(suffix)) ? suffix : retrySuffix
-  const topics = (await cluster.userTopics(common)).filter(({ name }) => names.has(name))
+  // Asking by name would leave a denial in the audit log for each group that has no such topic.
+  const topics = names.size === 0 ? [] : (await cluster.userTopics([...names])).filter(({ name }) => names.has(name))
   if (topics.length === 0) return undefined
   const count = new RetryCount(cluster, await new GroupAdmin(cluster).retriesInPlace(group))
   const places = topics.flatMap(topic => {

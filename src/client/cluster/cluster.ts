@@ -416,11 +416,10 @@ export class Cluster {
 
   /**
    * Returns all topics except the internal ones.
-   * @param relatedTo  lets the broker leave out those whose names lack this text, unless they hold the failed messages
-   * of the topic with this name
+   * @param nameFilter  lets the broker leave out others; see the API `metadata`
    */
-  async userTopics (relatedTo?: string): Promise<TopicInfo[]> {
-    const { topics } = await this.lookups.metadata(null, false, relatedTo)
+  async userTopics (nameFilter?: string[]): Promise<TopicInfo[]> {
+    const { topics } = await this.lookups.metadata(null, false, nameFilter)
     return topics.map(topic => topicInfo(topic, this.username)).filter(({ internal }) => !internal)
   }
 

@@ -40,12 +40,12 @@ interface Answer<T = Metadata> {
 }
 
 export const metadataRequest =
-  (names: readonly string[] | null, create: boolean, relatedTo = ''): Request<Metadata> => connection =>
+  (names: readonly string[] | null, create: boolean, nameFilter: string[] = []): Request<Metadata> => connection =>
     connection.request(metadata, 12, {
       topics: names?.map(name => ({ name })) ?? null,
       allowAutoTopicCreation: create,
       comparesBrokers: true,
-      relatedTo
+      nameFilter
     })
 
 const absentCount = ({ topics }: Metadata): number =>
@@ -98,8 +98,8 @@ export class Lookups {
     return response
   }
 
-  async metadata (names: readonly string[] | null, create: boolean, relatedTo?: string): Promise<Metadata> {
-    const request = this.#checkedMetadata(names, create, relatedTo)
+  async metadata (names: readonly string[] | null, create: boolean, nameFilter?: string[]): Promise<Metadata> {
+    const request = this.#checkedMetadata(names, create, nameFilter)
     let answer = await this.#first(request)
     if (!this.#isSound(answer.response) || this.epochs.takeComparison(answer.response)) {
       answer = await this.#compare(request, answer)
@@ -135,10 +135,10 @@ export class Lookups {
   }
 
   /** The response itself shows where the connection leads, but too late for a request that may create a topic. */
-  #checkedMetadata (names: readonly string[] | null, create: boolean, relatedTo?: string): Request<Metadata> {
+  #checkedMetadata (names: readonly string[] | null, create: boolean, nameFilter?: string[]): Request<Metadata> {
     return async connection => {
       if (create) await this.#pool.confirm(connection)
-      const response = await metadataRequest(names, create, relatedTo)(connection)
+      const response = await metadataRequest(names, create, nameFilter)(connection)
       await this.#pool.confirm(connection, response)
       return response
     }

@@ -22,7 +22,7 @@ export async function findDeadLetters (
   topic?: string,
   narrow = async (topics: TopicInfo[]) => topics
 ): Promise<RetryNames[]> {
-  const topics = await narrow(await cluster.userTopics(topic))
+  const topics = await narrow(await cluster.userTopics(topic === undefined ? [] : [`${topic}/`]))
   const found: RetryNames[] = []
   while (topics.length > 0) {
     const resources = topics.splice(0, topicsAtOnce).map(({ name: resourceName }) => ({

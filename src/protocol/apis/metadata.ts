@@ -13,9 +13,9 @@
  * Its `originId` names the first cluster from which restores have led to this one. It is null if there was no restore,
  * and empty while the broker has not loaded its metadata.
  *
- * `relatedTo` narrows the list of all topics to those whose names contain this text, or which hold the failed messages
- * of the topic with this name. `nameFilter` narrows it to whole names, of which one that ends with a dot matches any
- * last part. Other brokers ignore both. Unlike a request by name, a list is never denied.
+ * `nameFilter` narrows the list of all topics. An entry is a whole name, `STEM.` for any last part of a name, or
+ * `TOPIC/` for the topics that hold the failed messages of that one. Other brokers ignore it. Unlike a request by name,
+ * a list is never denied.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, int64, string, uuid, zeroUuid } from '../schema.ts'
@@ -34,8 +34,7 @@ export const metadata = defineApi({
     includeClusterAuthorizedOperations: bool().since(8).until(10).or(false),
     includeTopicAuthorizedOperations: bool().since(8).or(false),
     comparesBrokers: bool().since(9).or(false).tagged(10000),
-    relatedTo: string().since(9).or('').tagged(10001),
-    nameFilter: array(string()).since(9).or([]).tagged(10002)
+    nameFilter: array(string()).since(9).or([]).tagged(10001)
   },
   response: {
     throttleTimeMs: int32().since(3).or(0),

@@ -2,7 +2,6 @@
 import { holdupsAt, leadersOf } from '../../../client/admin/blocked-keys.ts'
 import { type Cluster, type TopicInfo, topicsOf } from '../../../client/cluster/cluster.ts'
 import { retryNames } from '../../../client/retries/retry-names.ts'
-import { metadata } from '../../../protocol/apis/metadata.ts'
 import { chunksOf } from '../paging.ts'
 import type { Failures } from '../schemas/groups.ts'
 import { type ListedGroup, retriesInPlace } from './groups.ts'
@@ -24,9 +23,7 @@ export async function topicsAround (cluster: Cluster, group: string, read: Reado
     const { retries, deadLetters } = retryNames(topic, group)
     return [topic, retries, `${stemOf(deadLetters)}.`]
   })
-  const request = { topics: null, comparesBrokers: true, nameFilter }
-  const { topics } = await cluster.lookups.ask(connection => connection.request(metadata, 12, request))
-  return topicsOf(topics, cluster.username)
+  return topicsOf((await cluster.lookups.metadata(null, false, nameFilter)).topics, cluster.username)
 }
 
 export class GroupFailures {

@@ -120,7 +120,7 @@ function describe (exchange: Exchange, request: MetadataRequest, context: Reques
   // Clients give up on a topic that is called unknown, unless they know to ask another broker.
   const canDenyTopics = ready && (!isInDoubt || request.comparesBrokers)
   const described = topics === null
-    ? listedTopics(exchange, context, request).map(topic => ({
+    ? listedTopics(exchange, context, request.nameFilter).map(topic => ({
       ...describeTopic(exchange, topic, context, threads),
       topicAuthorizedOperations
     }))
@@ -159,18 +159,12 @@ function shownCount ({ session }: Exchange, topic: TopicImage, { gateway }: Requ
   return session.comparesBrokers ? topic.partitions.length : gateway.newPartitions.shownCount(topic)
 }
 
-export function listedTopics (
-  exchange: Exchange,
-  context: RequestContext,
-  { relatedTo = '', nameFilter }: Partial<MetadataRequest> = {}
-): TopicImage[] {
-  const names = new Set(nameFilter)
-  const source = `${relatedTo}/`
-  return [...context.metadata.topics()].filter(topic =>
-    (names.size === 0 || names.has(topic.name) || names.has(topic.name.slice(0, topic.name.lastIndexOf('.') + 1))) &&
-    (topic.name.includes(relatedTo) || topic.config[retrySourceKey]?.startsWith(source) === true) &&
-    shownCount(exchange, topic, context) > 0
-  )
+export function listedTopics (exchange: Exchange, context: RequestContext, filter?: readonly string[]): TopicImage[] {
+  const wanted = new Set(filter)
+  const isWanted = ({ name, config: { [retrySourceKey]: source = '' } }: TopicImage): boolean =>
+    wanted.size === 0 || wanted.has(name) || wanted.has(name.slice(0, name.lastIndexOf('.') + 1)) ||
+    wanted.has(source.slice(0, source.indexOf('/') + 1))
+  return [...context.metadata.topics()].filter(topic => isWanted(topic) && shownCount(exchange, topic, context) > 0)
 }
 
 /** @param threads  if given, leaders are reported as individual threads instead of brokers */
