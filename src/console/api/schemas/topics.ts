@@ -193,7 +193,7 @@ export const listRetentionLosses = endpoint({
   method: 'GET',
   path: '/retention-losses',
   summary: 'Preview what another retention would delete',
-  right: 'DescribeConfigs on the topic',
+  right: 'Describe and DescribeConfigs on the topic',
   query: {
     topic: v.optional(doc(topicName, 'Without it, the settings are taken as defaults of the cluster.')),
     'retention.ms': v.optional(text()),
