@@ -43,7 +43,8 @@ const schedules = [
   'schedule set daily --tube mail --every 1d'
 ]
 const user = 'user add anna --password-env PASSWORD'
-const resources = '--topic orders --group billing --tube mail --transactional-id shop --operation Read --host 127.0.0.1'
+const resources =
+  '--topic orders --group billing --tube mail --transactional-id shop --operation Describe --host 127.0.0.1'
 const role = '--role retrying-consumer --topic orders --group billing --dead-letter-suffix .dead'
 const keys = '@security'
 const upload = 'backup salvage --data-dir survivor --store salvaged --json'
