@@ -64,7 +64,7 @@ export type Move = Shape<typeof move>
 const plan = v.object({ executed: v.boolean(), moves: v.array(move) })
 
 const previewed = v.optional(
-  doc(v.array(move), 'The `moves` of a preview. Exactly these start, or the code is CHANGED.')
+  doc(v.array(v.strictObject(move.entries)), 'The `moves` of a preview. Exactly these start, or the code is CHANGED.')
 )
 
 const hiddenPartitions = v.optional(
