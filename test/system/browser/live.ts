@@ -33,7 +33,9 @@ export async function openSite (t: Test) {
     served = (served + 1) % 3
     await brokers.stop(stopped)
     return {
-      takeOver: () => void (proxy.targetPort = portOf(served)),
+      takeOver () {
+        proxy.targetPort = portOf(served)
+      },
       async restart () {
         await brokers.start(stopped)
         await brokers.live()
@@ -78,9 +80,12 @@ export async function checkLiveViews (t: Test, site: Site, links: string): Promi
   // Dozens of pages that all poll would need a large machine, so each is hidden until its turn.
   await tab.page.context().addInitScript("Object.defineProperty(document, 'hidden', { value: true, writable: true })")
   const [found, pages] = [new Map([['/ui', '/ui']]), new Map<string, Page>()]
+  /** A view without data of its own, such as the ACLs of a broker without security, has none that could be old. */
+  const withData = new Set(['/ui/alerts'])
   for (const [view, address] of found) {
     const page = await tab.page.context().newPage()
     page.on('pageerror', error => tab.problems.push(`${view}: ${error.message}`))
+    page.on('request', request => /\/api\/v1\/(?!(me|alerts)$)/.test(request.url()) && withData.add(view))
     pages.set(view, page)
     await page.goto(address)
     await page.locator('.frame main:not(:has([role=progressbar], [aria-busy=true])) h1').waitFor()
@@ -100,7 +105,7 @@ export async function checkLiveViews (t: Test, site: Site, links: string): Promi
       await page.evaluate('document.hidden = false')
       // One page waits for its timer. The others refresh at once, as they do when their user comes back.
       if (view !== '/ui') await page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
-      await eventually(t, read, { notice: isOld, heading: isOld }, `${view} ${when}`)
+      await eventually(t, read, { notice: isOld && withData.has(view), heading: isOld }, `${view} ${when}`)
       await page.evaluate('document.hidden = true')
     }
   }

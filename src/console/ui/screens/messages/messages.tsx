@@ -69,10 +69,10 @@ export function Messages ({ topic }: { topic: TopicDetails }): VNode {
 
 function MoreFilters (): VNode {
   const { query } = useAddress()
-  const isUsed = rareFields.some(name => name in query)
   // The fields never close by themselves, as the user may be about to fill another.
   const hasBeenUsed = useRef(false)
-  return <details open={hasBeenUsed.current ||= isUsed}>
+  hasBeenUsed.current ||= rareFields.some(name => name in query)
+  return <details open={hasBeenUsed.current}>
     <summary>More filters</summary>
     <div class='stack'>
       <Row>
