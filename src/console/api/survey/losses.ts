@@ -21,10 +21,12 @@ const hasCleanupPolicy = (values: Readonly<Record<string, string>>, policy: stri
 
 export async function contentsOf (survey: Survey, topic: TopicInfo): Promise<TopicContents> {
   const { name, id, partitions } = topic
+  const isReadable = !topic.internal && (await ownRights(survey.context)).onTopic('Read', name)
+  const groups = await allGroups(survey, { topicFilter: name })
   const [{ starts, ends }, positions, pending] = await Promise.all([
     logsOf(survey, [topic]),
-    groupPositions(survey, await allGroups(survey, { topicFilter: name })),
-    !topic.internal && (await ownRights(survey.context)).onTopic('Read', name) ? pendingIn(survey, topic) : undefined
+    groupPositions(survey, groups),
+    isReadable ? pendingIn(survey, topic) : undefined
   ])
   const ranges = partitions.flatMap(({ index: partition }) => {
     const [start, end] = [starts.get(name, partition), ends.get(name, partition)]
@@ -44,9 +46,10 @@ async function pendingIn (survey: Survey, topic: TopicInfo) {
   const { router } = survey.context.dependencies
   const readHalves = async () =>
     await takePage(listHalves(router, await router.find(topic.name, false), false), ({ id }) => id, listedMax)
+  const sources = await topicSources(survey, [topic])
   const [totals, schedules, halves] = await Promise.all([
     allTotals(survey, [topic]),
-    schedulePage(await topicSources(survey, [topic]), { limit: listedMax }),
+    schedulePage(sources, { limit: listedMax }),
     survey.attempt('the half messages', readHalves)
   ])
   if (schedules.cursor !== null || halves?.cursor != null) {
