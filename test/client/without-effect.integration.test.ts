@@ -63,6 +63,11 @@ t.test('calls of the SDK', async t => {
 t.test('a setting that another one turns off is refused', async t => {
   const compact = { 'cleanup.policy': 'compact' }
   await admin.createTopic({ name: 'table', config: { ...compact, 'retention.ms': '-1' } })
+  const unlimited = {
+    'message.timestamp.type': 'LogAppendTime',
+    'message.timestamp.after.max.ms': String(2n ** 63n - 1n)
+  }
+  await t.resolves(admin.ensureTopic({ name: 'stamped', config: unlimited }), "Kafka's largest number is no limit")
   const cases: Array<[topic: string, config: Record<string, string>]> = [
     ['table', { 'retention.ms': '1d' }],
     ['table', { 'retention.bytes': '1MB' }],

@@ -69,7 +69,7 @@ async function requireEffect (changes: ChangeList, read: () => Promise<Values | 
   // Tools write out defaults and "no limit", and those ask for nothing.
   const asks = (name: string): boolean =>
     typeof given.get(name) === 'string' && Number(given.get(name)) >= 0 &&
-    given.get(name) !== topicSetting(name)!.fallback
+    Number(given.get(name)) < Number.MAX_SAFE_INTEGER && given.get(name) !== topicSetting(name)!.fallback
   let present: Values | undefined
   for (const { names, on, acts, remedy } of dependencies) {
     const name = names.find(asks)
