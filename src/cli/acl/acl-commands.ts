@@ -165,7 +165,7 @@ export async function why ({ cluster, config }: Session, flags: AclFlags): Promi
     if ((await explain({ ...create, resourceType: 'Cluster', resourceName: clusterResource })).isAllowed) return
     printNote(
       `note: topic ${write.resourceName} does not exist, and ${principal} may not create it, so a send fails; ` +
-        `to create it${remedy(`topic create ${shellWord(write.resourceName)}`)}`
+        `to create it${remedy(`topic create ${shellWord(write.resourceName, '--topic')}`)}`
     )
   }
   const decisions = []

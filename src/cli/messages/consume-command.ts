@@ -12,7 +12,7 @@ import { printNote } from '../terminal/output.ts'
 import { isStdoutClosed } from '../terminal/stdout.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
 import { plural } from '../terminal/table.ts'
-import { commandLine } from '../command-line.ts'
+import { commandLine, shellWord } from '../command-line.ts'
 
 /** The interval at which --follow checks for new partitions. */
 const growthMs = 5000
@@ -86,12 +86,14 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
   if (heldCount > 0) {
     printNote(
       `note: an open transaction holds up further messages in ${plural(heldCount, 'partition')}; see ${
-        commandLine(`transactions list ${name}`, config)
+        commandLine(`transactions list ${shellWord(name, '--topic')}`, config)
       }`
     )
   } else if (printer.count === 0 && flags.follow !== true && process.stderr.isTTY) {
     printNote(
-      `no messages in ${name} from that position on; see ${commandLine(`topic describe ${name}`, config)}`
+      `no messages in ${name} from that position on; see ${
+        commandLine(`topic describe ${shellWord(name, '--topic')}`, config)
+      }`
     )
   }
 }
