@@ -175,6 +175,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   commander: ['src/cli/'],
   'string-width': ['src/cli/terminal/table.ts'],
   'cli-progress': ['src/cli/'],
+  'csv-parse': ['src/cli/messages/exported-lines.ts'],
   '@peculiar/x509': ['src/cli/security/authority.ts'],
   'reflect-metadata': ['src/cli/security/authority.ts'],
   'node:zlib': ['src/protocol/record/compression.ts', 'src/base/logging/log-file.ts', 'src/storage/objects/objects.ts'],

@@ -1,8 +1,8 @@
 /** Brings an export of the console into the form that `produce --from-json` reads: JSON lines, the oldest first. */
-import { isUtf8 } from 'node:buffer'
+import { pipeline } from 'node:stream'
 import { parseIsoMoment } from '../../base/text/moment.ts'
 import { usageError } from '../failure.ts'
-import type { Line } from '../terminal/bodies.ts'
+import type { Line } from '../terminal/lines.ts'
 
 /** The memory for the lines of a row, or of an export that has to be reversed. */
 const heldBytesMax = 256 * 2 ** 20
@@ -10,57 +10,51 @@ const csvHead = 'partition,offset,timestamp,key,keyEncoding,value,valueEncoding,
 
 export const isCsvHead = (text: string): boolean => text.trimStart().startsWith(csvHead)
 
-/** Turns each row into a JSON line. The lines must be raw, because a cell may hold any character. @throws CliError */
-export async function* csvAsJson (batches: AsyncIterable<Line[]>): AsyncGenerator<Line[]> {
-  let columns: number | undefined
-  let [row, quotes, number] = ['', 0, 0]
-  const wrongRow = (cause: string): Error => usageError(`line ${number} is not a row of the console's export: ${cause}`)
-  for await (const batch of batches) {
-    const lines: Line[] = []
-    for (const line of batch) {
-      if (row === '') number = line.number
-      if (!isUtf8(line.bytes)) throw wrongRow('it is not UTF-8')
-      const text = line.bytes.toString()
-      row += `${text}\n`
-      quotes += text.split('"').length - 1
-      if (row.length > heldBytesMax) throw wrongRow('it is too long')
-      if (quotes % 2 === 1) continue
-      const cells = cellsOf(row.trim())
-      row = ''
-      if (cells.join() === '') continue
-      if (columns === undefined) {
-        if (text.trim().includes('\r')) throw wrongRow('the rows end with \\r alone')
-        if (!isCsvHead(cells.join())) throw wrongRow(`the first row must begin with ${csvHead}`)
-        columns = cells.length
-      } else if (cells.length !== columns) throw wrongRow(`it has ${cells.length} cells instead of ${columns}`)
-      else lines.push({ number, bytes: Buffer.from(rowAsJson(cells, wrongRow)) })
+/** Turns each row into a JSON line. @throws CliError */
+export async function* csvAsJson (input: AsyncIterable<Buffer>): AsyncGenerator<Line[]> {
+  const { CsvError, parse } = await import('csv-parse')
+  const options = {
+    info: true,
+    skip_empty_lines: true,
+    max_record_size: heldBytesMax,
+    record_delimiter: ['\r\n', '\n', '\r']
+  }
+  // An error of any stage ends the loop below.
+  const rows = pipeline(decoded(input), parse(options), () => {})
+  const lines: Line[] = []
+  try {
+    for await (const { record, info: { records, lines: number } } of rows) {
+      if (records > 1) lines.push({ number, bytes: Buffer.from(rowAsJson(record, number)) })
+      else if (!isCsvHead(record.join())) throw wrongRow(number, `the first row must begin with ${csvHead}`)
+      if (rows.readableLength === 0) yield lines.splice(0)
     }
-    yield lines
+  } catch (error) {
+    throw error instanceof CsvError ? wrongRow(rows.info.lines, error.message) : error
   }
-  if (row !== '') throw wrongRow('a quote is not closed')
 }
 
-function cellsOf (row: string): string[] {
-  const cells = ['']
-  const parts = row.split('"')
-  for (const [index, part] of parts.entries()) {
-    // Every second part is quoted, and nothing between two of them stands for a quote.
-    const isQuote = part === '' && index > 0 && index < parts.length - 1
-    const [first, ...others] = index % 2 === 1 ? [part] : isQuote ? ['"'] : part.split(',')
-    cells[cells.length - 1] += first!
-    for (const cell of others) cells.push(cell)
+/** The parser would replace bytes that are not UTF-8. */
+async function* decoded (input: AsyncIterable<Buffer>): AsyncGenerator<string> {
+  const decoder = new TextDecoder('utf-8', { fatal: true })
+  try {
+    for await (const chunk of input) yield decoder.decode(chunk, { stream: true })
+    decoder.decode()
+  } catch (error) {
+    throw error instanceof TypeError ? usageError('the input is not UTF-8; save it as UTF-8') : error
   }
-  return cells
 }
 
-function rowAsJson (cells: readonly string[], wrongRow: (cause: string) => Error): string {
+const wrongRow = (number: number, cause: string): Error =>
+  usageError(`line ${number} is not a row of the console's export: ${cause}`)
+
+function rowAsJson (cells: readonly string[], number: number): string {
   const [partition, offset, time = '', key, keyEncoding, value, valueEncoding, headers = ''] = cells
   const fieldOf = (name: string, cell = '', encoding = ''): object => {
     // The export puts an apostrophe before what a spreadsheet would run, and before an apostrophe.
     const text = cell.replace(/^'/, '')
     if (encoding === 'text' || encoding === 'base64') return { [encoding === 'text' ? name : `${name}Base64`]: text }
     if (encoding === 'null' && cell === '') return { [name]: null }
-    throw wrongRow(`${name}Encoding must be text, base64, or null beside an empty cell`)
+    throw wrongRow(number, `${name}Encoding must be text, base64, or null beside an empty cell`)
   }
   const fields = JSON.stringify({
     partition: Number(partition),

@@ -8,7 +8,8 @@ import { TopicWriter } from '../../client/producer/topic-writer.ts'
 import { settingVariable } from '../../config/config.ts'
 import { placeOf, requireTopic, type Session } from '../client-session.ts'
 import { CliError, describeFailure, exitCode, notFoundError, usageError } from '../failure.ts'
-import { type Line, readLines, readWhole } from '../terminal/bodies.ts'
+import { readLines, readWhole } from '../terminal/bodies.ts'
+import type { Line } from '../terminal/lines.ts'
 import { groupHeaders } from '../terminal/headers.ts'
 import { checkInputFlags, type InputFile, openFile, readInput } from '../terminal/input.ts'
 import { printNote, printResult } from '../terminal/output.ts'
@@ -292,8 +293,8 @@ async function sendLines (
   afterChunk?: () => void
 ): Promise<void> {
   if (count === 0) return
-  const lines = readLines(input, { bytesMax, raw: raw || fromCsv, isParsed: sender.parsesLines })
-  for await (const batch of fromCsv ? oldestFirst(csvAsJson(lines)) : fromJson ? oldestFirst(lines) : lines) {
+  const lines = fromCsv ? csvAsJson(input) : readLines(input, { bytesMax, raw, isParsed: sender.parsesLines })
+  for await (const batch of fromCsv || fromJson ? oldestFirst(lines) : lines) {
     sender.nowMs = systemClock.wallMs()
     for (const line of batch) {
       if (!sender.offerLine(line)) await sender.waitAndOffer(line.bytes)

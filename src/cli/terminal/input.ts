@@ -1,11 +1,16 @@
 /** Opens the input of `produce` and `jobs put`, which is a file or stdin. */
 import { constants, createReadStream, openSync, statSync } from 'node:fs'
 import { Socket } from 'node:net'
-import { addAbortSignal } from 'node:stream'
+import { addAbortSignal, PassThrough, pipeline, type Readable } from 'node:stream'
 import { expandHome } from '../../config/home-path.ts'
 import { CliError, usageError } from '../failure.ts'
 
-const readBytes = 2 ** 20
+/** The lines of a larger chunk would outlive the garbage collector's cheap young generation. */
+const readBytes = 2 ** 17
+const pauseMs = 1000
+
+/** The empty chunk which says that a pipe is still open, but has been quiet for `pauseMs`. */
+export const pause = Buffer.alloc(0)
 
 export const rawOption = ['--raw', 'keep every byte but the \\n between lines, and check none'] as const
 
@@ -50,14 +55,21 @@ export function openFile (typed = '-'): InputFile | undefined {
 export function readInput (file: InputFile | undefined, signal: AbortSignal, hint: string): AsyncIterable<Buffer> {
   if (file === undefined) {
     if (process.stdin.isTTY) console.error(`${hint}; Ctrl-D ends`)
-    return addAbortSignal(signal, process.stdin)
+    return withPauses(addAbortSignal(signal, process.stdin))
   }
   // A file's stream cannot end while its read waits. Only Linux is known to report the end of a named pipe to a socket.
   if (!file.isPipe || process.platform !== 'linux') {
     return createReadStream(file.path, { highWaterMark: readBytes, signal })
   }
   const fd = openSync(file.path, constants.O_RDONLY | constants.O_NONBLOCK)
-  return addAbortSignal(signal, new Socket({ fd, readable: true, writable: false }))
+  return withPauses(addAbortSignal(signal, new Socket({ fd, readable: true, writable: false })))
+}
+
+async function* withPauses (pipe: Readable): AsyncGenerator<Buffer> {
+  const chunks = pipeline(pipe, new PassThrough({ objectMode: true, highWaterMark: 1 }), () => clearTimeout(timer))
+  const timer = setTimeout(() => chunks.writable && chunks.write(pause), pauseMs)
+  pipe.on('data', () => timer.refresh())
+  yield* chunks
 }
 
 export async function readAll (input: AsyncIterable<Buffer>, bytesMax: number): Promise<Buffer> {

@@ -1,4 +1,11 @@
 /** Splits a stream of bytes into lines at each \n. Nothing is decoded, and all other bytes are kept, including \r. */
+
+export interface Line {
+  readonly bytes: Buffer
+  /** Its place in the input, from 1. */
+  readonly number: number
+}
+
 export class LineSplitter {
   readonly #lineBytesMax: number
   /** The chunks of a line whose \n has not arrived yet. */
@@ -11,26 +18,27 @@ export class LineSplitter {
   }
 
   /**
-   * Yields each line that ends in `chunk`, without its \n. The lines are views, valid only while `chunk` is.
+   * Returns each line that ends in `chunk`, without its \n. The lines are views, valid only while `chunk` is.
    * @throws RangeError  a line is too long
    */
-  *lines (chunk: Buffer): Generator<Buffer> {
+  lines (chunk: Buffer): Line[] {
+    const lines: Line[] = []
     let at = 0
     for (let end = chunk.indexOf(10); end !== -1; end = chunk.indexOf(10, at)) {
       this.#checkLength(this.#begunBytes + end - at)
-      yield this.#begunBytes === 0 ? chunk.subarray(at, end) : this.#complete(chunk.subarray(at, end))
+      const bytes = this.#begunBytes === 0 ? chunk.subarray(at, end) : this.#complete(chunk.subarray(at, end))
+      lines.push({ bytes, number: ++this.#count })
       at = end + 1
-      this.#count++
     }
-    if (at === chunk.length) return
-    this.#begun.push(chunk.subarray(at))
+    if (at < chunk.length) this.#begun.push(chunk.subarray(at))
     this.#begunBytes += chunk.length - at
     this.#checkLength(this.#begunBytes)
+    return lines
   }
 
-  /** Returns the bytes after the last \n, or undefined if the input ended with a \n. */
-  last (): Buffer | undefined {
-    return this.#begunBytes === 0 ? undefined : this.#complete(Buffer.alloc(0))
+  /** Returns the line after the last \n, unless the input ended with a \n. */
+  last (): Line[] {
+    return this.#begunBytes === 0 ? [] : this.lines(Buffer.from('\n'))
   }
 
   #checkLength (bytes: number): void {

@@ -167,10 +167,20 @@ t.test("each whole form of the console's export is imported with the oldest mess
   t.match(await importOf('truncate=3', 'cut'), { code: exitCode.usage, stderr: /cut off.*no message is stored/ })
   t.match(await importOf('format=csv&limit=1', 'cut', 'json'), { code: exitCode.usage, stderr: /use --from-csv/ })
   const csv = readFileSync(path, 'utf8')
-  writeFileSync(path, csv.replaceAll('\n', ''))
-  t.match(await run('produce cut --from-csv --file', path), { code: exitCode.usage, stderr: /\\r alone/ })
+  writeFileSync(path, csv.slice(1).replace('567', 'ü'), 'latin1')
+  t.match(await run('produce cut --from-csv --file', path), { code: exitCode.usage, stderr: /not UTF-8/ })
   writeFileSync(path, csv.slice(0, -5))
-  t.match(await run('produce cut --from-csv --file', path), { code: exitCode.usage, stderr: /quote is not closed/ })
+  t.match(await run('produce cut --from-csv --file', path), {
+    code: exitCode.usage,
+    stderr: /line 2 .*Quote Not Closed/
+  })
+})
+
+t.test('a JSON list does not wait for the next line of a quiet pipe', async t => {
+  const { child } = startRingmq(['produce', 'lists', '--count', '1', '--broker', broker.address])
+  child.stdin!.write('[1,2]\n')
+  t.equal((await once(child, 'close'))[0], 0)
+  t.hasStrict(await stored('lists'), [{ value: '[1,2]' }])
 })
 
 t.test('a quiet pipe does not keep the command from ending', async t => {

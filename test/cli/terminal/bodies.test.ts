@@ -31,11 +31,13 @@ t.test('however the lines are saved and the chunks are cut, the bodies are the s
   const samples = [
     ['{"to":"Zoë 🙂"}', '{"a":[1]}'],
     ['[1,2]', '[{}]'],
-    ['', '# a', '[INFO] a {', '', ' [12:00:00,1] b,']
+    ['', '# a', '[INFO] a {', '', ' [12:00:00,1] b,'],
+    ['{main} started [ok]', '', '{main} waits for a,', '{{name}} has a 5" disk'],
+    ['[[main]] started [ok]']
   ]
   for (const [form, save] of Object.entries(savers)) {
     for (const lines of samples) {
-      for (const bytes of [3, 1000]) t.strictSame(await linesOf(save(`${lines.join('\n')}\n`), bytes), lines, form)
+      for (const bytes of [1, 3, 1000]) t.strictSame(await linesOf(save(`${lines.join('\n')}\n`), bytes), lines, form)
     }
   }
 })
@@ -52,6 +54,8 @@ t.test('input that would become broken bodies is refused before its first line',
     [`// a comment\n${JSON.stringify(json, null, 2)}`, /line 2 is only a part/],
     ['{"a": {"b": 1}\n, "c": 2}', /line 1 is only a part/],
     ['```json\n{}\n```', /line 1 is not JSON/],
+    ["{'a': 1,\n 'b': 2}", /line 1 is only a part/],
+    ['{ a: 1,\n  b: 2 }', /line 1 is only a part/],
     ['[1,\n2]', /line 1 is only a part/],
     ['{"a":1},\n{"a":2}', /line 1 is only a part/],
     [`${'{}\n'.repeat(20)}{"a": "cut o\n`, /line 21 is only a part/],

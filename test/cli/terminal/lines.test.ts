@@ -11,10 +11,9 @@ function slowLines (bytes: Buffer): string[] {
 
 function split (chunks: readonly Buffer[]): string[] {
   const splitter = new LineSplitter(1000)
-  const lines: string[] = []
-  for (const chunk of chunks) for (const line of splitter.lines(chunk)) lines.push(line.toString('latin1'))
-  const last = splitter.last()
-  return last === undefined ? lines : [...lines, last.toString('latin1')]
+  return [...chunks.flatMap(chunk => splitter.lines(chunk)), ...splitter.last()].map(line =>
+    line.bytes.toString('latin1')
+  )
 }
 
 t.test('however the bytes are cut, the lines are the same', async t => {
@@ -34,7 +33,7 @@ t.test('bytes are kept', async t => {
 
 t.test('a line without an end is refused before it fills the memory', async t => {
   const splitter = new LineSplitter(10)
-  t.equal([...splitter.lines(Buffer.from('a\nb\n123456'))].length, 2)
-  t.throws(() => [...splitter.lines(Buffer.from('789012'))], /^line 3 is longer than 10 bytes$/)
-  t.throws(() => [...new LineSplitter(3).lines(Buffer.from('123\n1234\n'))], /^line 2 is longer than 3 bytes$/)
+  t.equal(splitter.lines(Buffer.from('a\nb\n123456')).length, 2)
+  t.throws(() => splitter.lines(Buffer.from('789012')), /^line 3 is longer than 10 bytes$/)
+  t.throws(() => new LineSplitter(3).lines(Buffer.from('123\n1234\n')), /^line 2 is longer than 3 bytes$/)
 })
