@@ -51,7 +51,7 @@ export function collectReplies<Kind extends RequestKind> (
     release: () => {}
   }
   for (const [part, { target, body }] of requests.entries()) {
-    correlations.push(context.gateway.request(requester, part, target, body, 0, deadlineMs))
+    correlations.push(context.gateway.request(requester, part, target, { ...body }, 0, deadlineMs))
   }
   settle()
 }
