@@ -79,6 +79,8 @@ export class S3Proxy {
 
   async #forward ({ method, url: path, headers }: IncomingMessage, body: Buffer): Promise<IncomingMessage> {
     const sent = request({ host: '127.0.0.1', port: this.#target, method, path, headers, agent: false }).end(body)
+    // The server may respond and close while the body is still being written.
+    sent.on('error', () => {})
     return (await once(sent, 'response'))[0]
   }
 }

@@ -25,6 +25,7 @@ const folder = t.testdir({
   'app.log': 'one\ntwo\n',
   'photos.txt': 'cat.png\ndog.png\n',
   'flow.json': '{"tube": "zip", "children": [{"tube": "resize", "body": "cat.png"}]}\n',
+  'order.json': '{}\n',
   'report.json': '{}\n',
   'broker.yaml': 'log: { flush: os }\n'
 })
@@ -69,7 +70,7 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
     for (const topic of ['demo', 'prices']) await run(`delete-topic --topic ${topic}`)
   }],
   [/^backup salvage --data-dir /, async () => await (await openBroker(t, { dataDir: 'survivor-1' })).close()],
-  [/^consume /, async () => {
+  [/^consume |^topic delete-records /, async () => {
     await run('produce --topic demo --partition 0 --message hello --count 200')
   }],
   [/^group /, async () => {

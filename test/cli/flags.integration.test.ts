@@ -37,7 +37,7 @@ t.test('a flag without effect fails before anything changes', async t => {
     ['produce plain a --partitions 3', /unknown option '--partitions/],
     ['cluster rebalance --wait-timeout 1m', /--wait-timeout has no effect without --wait; leave it out/],
     ['cluster drain 1 --undo --wait', /--wait has no effect with --undo/],
-    ['cluster remove 1 --id --name', /--name has no effect with --id/],
+    ['cluster remove 1 --id --name', /--id and --name exclude each other/],
     ['top --once --interval 1s', /--interval has no effect with --once/],
     ['delay cancel 4f1c22ab-0-17 --topic plain', /--topic has no effect without --delay-name/],
     ['dlq drop --topic plain --all --decode', /--decode has no effect without --key/],

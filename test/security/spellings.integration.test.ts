@@ -107,8 +107,9 @@ t.test("what Kafka's API stores although it matches nothing is marked, and can b
   const { items } = (await api('GET', '/acls')).json
   const { ineffective, ...listed } = items.find(({ principal }: Acl) => principal === 'oauth:alice')
   t.match(ineffective, 'User:')
-  const remove = async () => (await api('DELETE', `/acls?${new URLSearchParams(listed)}`)).json.acls
-  t.same([await remove(), await remove()], [[listed], []], 'a repeated deletion spares the working twin')
+  const remove = async () => (await api('DELETE', `/acls?${new URLSearchParams(listed)}`)).json
+  t.same((await remove()).acls, [listed])
+  t.match(await remove(), { status: 400, detail: 'User:oauth:alice' }, 'a repeated deletion names the working twin')
   await run('acl', 'revoke', '--ineffective')
   t.match(await admin.deleteAcls({ operation: 'Read' }), [{ principal: 'User:oauth:alice', resourceName: 'a' }])
 

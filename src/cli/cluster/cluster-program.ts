@@ -105,7 +105,6 @@ export function addClusterCommands (program: Command): void {
 }
 
 function namesBroker (command: Command): Command {
-  refuseIdle(command, 'name', 'with --id', flags => 'id' in flags)
   return command
     .option('--id', 'match brokers only by their numeric id')
     .option('--name', 'match brokers only by their name (node_id)')

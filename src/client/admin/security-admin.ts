@@ -31,7 +31,7 @@ import {
   type QuotaChanges,
   type QuotaEntity
 } from './quotas.ts'
-import { unlessRefused } from './rule-names.ts'
+import { parsePrincipal, unlessRefused } from './rule-names.ts'
 
 /** A user in the result of `admin.listUsers`. */
 export interface UserSummary {
@@ -237,7 +237,15 @@ export class SecurityAdmin {
         canRepeat: false
       }
     )
-    return results.flatMap(({ matchingAcls }) => matchingAcls.map(decodeAcl))
+    const deleted = results.flatMap(({ matchingAcls }) => matchingAcls.map(decodeAcl))
+    // A whole ACL selects only its own spelling. The caller must not believe that the one it has created is gone.
+    const principal = filter.principal && unlessRefused(() => parsePrincipal(filter.principal!))
+    if (deleted.length === 0 && principal && principal !== filter.principal) {
+      if ((await this.listAcls({ ...filter, principal })).length > 0) {
+        throw invalidArgument('principal', filter.principal, `${principal}, as which this ACL is stored`)
+      }
+    }
+    return deleted
   }
 
   async listQuotas (): Promise<Quota[]> {

@@ -18,7 +18,7 @@ for (const line of examples(/^bench (?!scaling|capacity)/)) {
     // They measure for ten seconds and more as they stand.
     const [, work] = line.split(' ')
     const { code, stdout } = await run(
-      `${line} --duration 1s${work === 'jobs' ? ` --jobs-port ${broker.jobsPort}` : ''}`
+      `${line.replace(/ --duration \S+/, '')} --duration 1s${work === 'jobs' ? ` --jobs-port ${broker.jobsPort}` : ''}`
     )
     t.equal(code, 0)
     t.match(stdout, /127\.0\.0\.1/)
