@@ -133,6 +133,13 @@ t.test('a consumer that retries in place fails until its handler recovers', asyn
   isBroken = false
   await until(async () => (await listed('printer')).lag === 0)
   t.equal((await listed('printer')).failures.retries, 0)
+  const outdated = (facts: object) => `seen=${encodeURIComponent(JSON.stringify(facts))}`
+  const refusals = [
+    await api(`POST /groups/printer/reset?${outdated({ committed: [0] })}`, { to: 'earliest' }),
+    await api(`DELETE /groups/printer?${outdated({ offsets: [] })}`),
+    await api(`DELETE /groups/printer/offsets/${topic}?${outdated({ offsets: [] })}`)
+  ]
+  for (const { json } of refusals) t.equal(json.code, 'NON_EMPTY_GROUP', 'members are the reason, not their commits')
   await consumer.close()
   await running
 })

@@ -118,6 +118,11 @@ t.test('partitions move, and a broker that is down leaves lists that say so', as
   // Further gaps follow while the other partitions of that broker change their leaders.
   t.match(await ok('GET /topics'), { total: 2, incomplete: { 0: { detail: /secret\/\d.* no leader/ } } })
   t.match(await ok('GET /topics/secret/messages'), { done: false, incomplete: { 0: { code: 'LEADER_NOT_AVAILABLE' } } })
+  const unknown = { offsets: null, stored: null }
+  t.has(await ok('GET /topics/secret?count=true'), { ...unknown, bytes: null, totalBytes: null })
+  t.has(await ok('GET /topics/secret/contents'), { messages: null, delayed: null })
+  t.has(await ok('GET /retention-losses?topic=secret&retention.ms=1h'), { items: [unknown] })
+  t.same(await ok('GET /retention-losses?topic=secret&retention.ms=-1'), { items: [], incomplete: [] })
   t.equal((await api('GET /topics/secret/messages/export')).status, 503)
   const tail = await open(address, '/api/v1/topics/secret/messages/tail', admin)
   t.equal(tail.destroy().statusCode, 503, 'a tail does not leave out a partition')

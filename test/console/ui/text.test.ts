@@ -4,7 +4,15 @@ import t from 'tap'
 import { hexDump, rawBytes, textOf } from '../../../src/console/ui/text/bytes.ts'
 import { fairWidths } from '../../../src/console/ui/text/column-widths.ts'
 import { type Call, curl, urlOf } from '../../../src/console/ui/text/command.ts'
-import { bytes, dateTime, duration, relative, sum } from '../../../src/console/ui/text/format.ts'
+import {
+  atLeast,
+  byteRateLimit,
+  bytes,
+  dateTime,
+  duration,
+  relative,
+  sum
+} from '../../../src/console/ui/text/format.ts'
 import { indentedJson } from '../../../src/console/ui/text/json.ts'
 import { pairsOf } from '../../../src/console/ui/text/pairs.ts'
 import { visible } from '../../../src/console/ui/text/visible.ts'
@@ -17,6 +25,11 @@ t.test('hidden characters become visible, and ordinary text stays', async t => {
   t.equal(visible('a\n\tb\r', { keepsLines: true }), 'a\n\tb‹CR›')
   t.equal(visible('<b>é שלום 👩\u200d💻'), '<b>é שלום 👩\u200d💻')
   t.equal(visible('ad\u200dmin'), 'ad‹U+200D›min')
+})
+
+t.test('a limit keeps its unit, and a partial count is a lower bound', async t => {
+  t.same([1e7, 2 ** 20, 1234.5].map(byteRateLimit), ['10 MB/s', '1 MiB/s', '1,235 B/s'])
+  t.same([0, 2].map(atLeast), ['–', '≥ 2'])
 })
 
 t.test('short columns leave their space to long ones', async t => {

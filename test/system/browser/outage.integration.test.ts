@@ -72,6 +72,12 @@ t.test('three brokers, then two, then one', needsChromium, async t => {
     return down?.leaders === 0 && status.leaderless === 1 && status.leaderlessPartitions.length === 1 &&
       (await api('GET /cluster')).json.leaderless === 1
   }, 'the partition of the stopped broker counts as leaderless')
+  await tab.visit('/ui/topics/single/groups')
+  t.match(await page.locator('.empty').innerText(), /^Unknown/, 'an empty list with gaps')
+  await tab.open('/ui/topics/single/settings', 'Edit retention.ms')
+  t.match(await tab.action.innerText(), /Write a unit.*may delete stored messages.*single\s+Unknown/s)
+  await tab.open('/ui/topics/single/settings', 'Delete topic')
+  t.match(await tab.action.innerText(), /Messages\s+Unknown\s+Delayed messages\s+Unknown\s+Half/)
   await run('topic delete single')
   await shows(/Brokers up2 of 3.*Partitions33 under-replicated/)
 

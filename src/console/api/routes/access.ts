@@ -57,7 +57,11 @@ export const accessRoutes = [
 
   route(schemas.deleteAcls, async (context, { query: { dryRun, seen, ...filter } }) => {
     if (Object.keys(filter).length === 0) throw invalid('the filter is empty, so it would delete every ACL')
-    await requireSeen(seen, async () => ({ count: (await admin(context).listAcls(filter)).length }))
+    await requireSeen(
+      seen,
+      async () => ({ count: (await admin(context).listAcls(filter)).length }),
+      'ACLs were added or deleted'
+    )
     const acls = await (dryRun ? admin(context).listAcls(filter) : admin(context).deleteAcls(filter))
     return { executed: !dryRun, acls: acls as schemas.Acl[] }
   }),

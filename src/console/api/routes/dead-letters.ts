@@ -109,7 +109,7 @@ export const deadLetterRoutes = [
     }
     if (dryRun) await messageMemory.reserve(context, unpackedBytesMax)
     else await settlementMemory.reserve(context, unpackedBytesMax, { waitMs: settlementWaitMs })
-    await requireSeen(query.seen, preview)
+    await requireSeen(query.seen, preview, 'some of these letters were redriven or dropped')
     const result = dryRun ? await preview() : { count: await box.settle(params.action, isChosen, context.signal) }
     return { executed: !dryRun, ...result, incomplete: gaps() }
   })

@@ -150,9 +150,14 @@ export const groupRoutes = [
     const offsets = changes.flatMap(({ topic, partition, after }) =>
       after === null ? [] : [{ topic, partition, offset: after }]
     )
-    await requireSeen(query.seen, () => ({ committed: changes.map(({ before }) => before) }))
+    const members = found?.members?.length ?? 0
+    await requireSeen(query.seen, () => {
+      // Members keep committing, so confirming again would not help.
+      if (members > 0 && !body.dryRun) throw hasMembers(group)
+      return { committed: changes.map(({ before }) => before) }
+    })
     if (!body.dryRun) await commit(context, group, offsets, type)
-    return { executed: !body.dryRun, members: found?.members?.length ?? 0, changes }
+    return { executed: !body.dryRun, members, changes }
   })
 ]
 
@@ -297,7 +302,9 @@ async function resetsOf (
 }
 
 async function offsetsToDelete (context: RouteContext, group: string, only?: string) {
-  const rows = (await describe(context, group, false)).partitions.filter(({ topic }) => topic === (only ?? topic))
+  const { members, partitions } = await describe(context, group, false)
+  const rows = partitions.filter(({ topic }) => topic === (only ?? topic))
+  if (only === undefined ? members.length > 0 : rows.some(({ member }) => member !== null)) throw hasMembers(group)
   return { offsets: rows.map(({ topic, partition, committed }) => [topic, partition, committed]) }
 }
 

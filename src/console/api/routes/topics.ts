@@ -19,7 +19,7 @@ import { contentsOf, retentionLosses } from '../survey/losses.ts'
 import { logEnd, offsetsAt, sizesOf } from '../survey/partitions.ts'
 import { currentSamples } from '../survey/samples.ts'
 import { asTexts, kindsOf, settingsOf, valuesOf } from '../survey/settings.ts'
-import { largest, requirePartitions, Survey, topicOf, total } from '../survey/survey.ts'
+import { allOrNone, largest, requirePartitions, Survey, topicOf, total } from '../survey/survey.ts'
 
 export const topicRoutes = [
   route(schemas.listTopics, async (context, { query }) => {
@@ -62,8 +62,8 @@ export const topicRoutes = [
       slots: ordered?.slots[index] ?? null
     }))
     const skew = skewOf(
-      partitions.flatMap(({ start, end, stored }) =>
-        start === null || end === null ? [] : [stored?.count ?? end - start]
+      allOrNone(
+        partitions.map(({ start, end, stored }) => start === null || end === null ? null : stored?.count ?? end - start)
       )
     )
     return { ...summaries[0]!, partitions, skew, settings, incomplete: survey.gaps }
@@ -180,10 +180,10 @@ async function describe (
       const { lagSeconds, ...lag } = lagTotals(own, logs)
       return { group, ...lag, lagSeconds: lagSeconds ?? (groupSample('group.lagSeconds', group) || null) }
     })
-    const offsets = total(partitions.map(({ index }) => {
+    const offsets = total(allOrNone(partitions.map(({ index }) => {
       const [start, end] = [logs.starts.get(name, index), logs.ends.get(name, index)]
       return start === null || end === null ? null : end - start
-    }))
+    })))
     return {
       name,
       id,
@@ -194,7 +194,7 @@ async function describe (
       underReplicated: partitions.filter(({ replicas, inSync }) => inSync.length < replicas.length).length,
       offsets,
       ...stored && {
-        stored: sumOfCounts(partitions.map(({ index }) => stored(name, index))),
+        stored: sumOfCounts(allOrNone(partitions.map(({ index }) => stored(name, index)))),
         unread: groups.flatMap(({ unread }) => unread ?? []).sort((a, b) => b.count - a.count)[0] ?? null
       },
       ...sumOfSizes(partitions.map(({ index }) => sizes.get(name, index))),
@@ -209,12 +209,12 @@ async function describe (
   return { summaries, logs, sizes, stored }
 }
 
-/** Adds up the known sizes. The first failure of an archive stands for all. */
+/** Adds up the sizes. The first failure of an archive stands for all. */
 function sumOfSizes (parts: ReadonlyArray<PartitionStorage | null>) {
   const archives = parts.flatMap(part => part?.archive ?? [])
   return {
-    bytes: total(parts.map(part => part?.localBytes)),
-    totalBytes: total(parts.map(part => part?.totalBytes)),
+    bytes: total(allOrNone(parts).map(part => part.localBytes)),
+    totalBytes: total(allOrNone(parts).map(part => part.totalBytes)),
     archive: archives.length === 0 ? null : archives.reduce((sum, one) => ({
       archivedBytes: sum.archivedBytes + one.archivedBytes,
       backlogBytes: sum.backlogBytes + one.backlogBytes,

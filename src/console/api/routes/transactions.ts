@@ -41,7 +41,7 @@ export const transactionRoutes = [
   route(schemas.abortTransaction, async (context, { params: { id }, query }) => {
     await explainDenial(context, 'Write', 'transactionalId', id)
     const before = await find(context, id)
-    await requireSeen(query.seen, () => show(before))
+    await requireSeen(query.seen, () => show(before), 'the transaction is no longer as it was shown')
     if (before.state !== 'Ongoing') {
       throw conflict('INVALID_TXN_STATE', `${shown(id)} has no transaction to abort: its state is ${before.state}`)
     }

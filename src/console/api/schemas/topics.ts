@@ -143,7 +143,7 @@ export const getTopic = endpoint({
 const topicContents = v.object({
   id: v.string(),
   messages: topic.stored,
-  written: doc(known, 'The sum of the end offsets, which grows with each message.'),
+  written: doc(known, 'The sum of the known end offsets, which grows with each message.'),
   delayed: doc(known, 'Like `halves` and `schedules`, it is null without Read on the topic.'),
   halves: known,
   schedules: v.nullable(v.array(v.string())),
@@ -183,8 +183,8 @@ export const alterTopic = endpoint({
 
 const retentionLoss = v.object({
   topic: v.string(),
-  offsets: doc(v.number(), 'The most offsets that retention would delete now. For a size, it is an estimate.'),
-  stored: doc(v.number(), 'All offsets of the topic.'),
+  offsets: doc(known, 'The most offsets that retention would delete now, or null if unknown. For a size, an estimate.'),
+  stored: doc(known, 'All offsets of the topic.'),
   compacts: doc(v.boolean(), 'Whether compaction would begin.')
 })
 export type RetentionLoss = Shape<typeof retentionLoss>

@@ -34,7 +34,7 @@ export async function contentsOf (survey: Survey, topic: TopicInfo): Promise<Top
   })
   return {
     id,
-    messages: sumOfCounts(await countMessages(survey, ranges)),
+    messages: ranges.length < partitions.length ? null : sumOfCounts(await countMessages(survey, ranges)),
     written: total(ranges.map(({ end }) => end)),
     groups: [...new Set(positions.filter(one => one.topic === name).map(({ group }) => group))].sort(),
     ...pending ?? { delayed: null, halves: null, schedules: null },
@@ -56,14 +56,14 @@ async function pendingIn (survey: Survey, topic: TopicInfo) {
     survey.note('CUT', `only ${listedMax} schedules and half messages are included`)
   }
   return {
-    delayed: total(totals.map(({ pending }) => pending)),
+    delayed: totals.length < topic.partitions.length ? null : total(totals.map(({ pending }) => pending)),
     halves: halves?.items.length ?? null,
     schedules: schedules.items.map(({ name }) => name)
   }
 }
 
 /**
- * Returns the topics that would lose messages with these settings.
+ * Returns the topics that would lose messages with these settings, or may, because their offsets are unknown.
  * @param areDefaults  whether a topic's own value outranks them
  */
 export async function retentionLosses (
@@ -79,7 +79,8 @@ export async function retentionLosses (
     const after: Record<string, string> = { ...values, ...Object.fromEntries(applied) }
     const limit = (name: string): number => hasCleanupPolicy(after, 'delete') ? Number(after[name] ?? -1) : -1
     const compacts = hasCleanupPolicy(after, 'compact') && !hasCleanupPolicy(values, 'compact')
-    return applied.length === 0 ? [] : [{ topic, ms: limit('retention.ms'), bytes: limit('retention.bytes'), compacts }]
+    const [ms, bytes] = [limit('retention.ms'), limit('retention.bytes')]
+    return applied.length > 0 && (ms >= 0 || bytes >= 0 || compacts) ? [{ topic, ms, bytes, compacts }] : []
   })
   survey.readsArchive = true
   const { starts, ends } = await logsOf(survey, plans.map(({ topic }) => topic))
@@ -92,9 +93,13 @@ export async function retentionLosses (
       Math.max(0, systemClock.wallMs() - ms)
     )
     for (const { topic: { name, partitions }, bytes, compacts } of same) {
+      if (partitions.some(({ index }) => starts.get(name, index) === null || ends.get(name, index) === null)) {
+        losses.push({ topic: name, offsets: null, stored: null, compacts })
+        continue
+      }
       let [offsets, stored] = [0, 0]
       for (const { index } of partitions) {
-        const [start, end, first] = [starts.get(name, index) ?? 0, ends.get(name, index) ?? 0, young.get(name, index)]
+        const [start, end, first] = [starts.get(name, index)!, ends.get(name, index)!, young.get(name, index)]
         const tooOld = ms < 0 ? 0 : (first === null || first < 0 ? end : first) - start
         // A size that the caller may not read counts as too large.
         const tooMuch = bytes < 0 ? 0 : (end - start) * (1 - bytes / (sizes.get(name, index)?.totalBytes ?? Infinity))

@@ -24,8 +24,8 @@ export class Survey {
   readonly gaps: Gap[] = []
   /** Whether the requests may need downloads from the archive. */
   readsArchive = false
-  /** The brokers that did not respond. They are not asked again, so that their timeouts do not add up. */
-  readonly #silent = new Set<number>()
+  /** The errors of brokers that did not respond. They are not asked again, so that their timeouts do not add up. */
+  readonly #silent = new Map<number, RingMQError>()
 
   constructor (context: RouteContext) {
     this.context = context
@@ -74,14 +74,16 @@ export class Survey {
    */
   async attempt<T> (what: string, work: () => Promise<T>, broker?: number): Promise<T | undefined> {
     this.context.signal.throwIfAborted()
-    if (broker !== undefined && this.#silent.has(broker)) return undefined
     const { waitMs } = this.limits
     const timeout = new RingMQError('TIMEOUT', `no response within ${waitMs / 1000} s`)
     try {
+      const earlier = broker === undefined ? undefined : this.#silent.get(broker)
+      if (earlier !== undefined) throw earlier
       return await beforeDeadline(work(), systemClock.monotonicMs() + waitMs, timeout)
     } catch (error) {
       if (!(error instanceof RingMQError)) throw error
-      if (broker !== undefined && (error === timeout || error instanceof ConnectionError)) this.#silent.add(broker)
+      const isSilent = error === timeout || error instanceof ConnectionError
+      if (broker !== undefined && isSilent) this.#silent.set(broker, error)
       const source = broker === undefined ? '' : ` of broker ${broker}`
       if (!isDenial(error)) this.note(error.code, `${what}${source} are missing: ${error.message}`)
       return undefined
@@ -129,6 +131,10 @@ export function requirePartitions ({ name, partitions }: TopicInfo, chosen?: rea
 /** Returns the sum of the known values, or null if all are null or undefined. */
 export const total = (parts: ReadonlyArray<number | null | undefined>): number | null =>
   parts.reduce<number | null>((sum, part) => part == null ? sum : (sum ?? 0) + part, null)
+
+/** Returns all parts, or none if one is unknown. Their sum is then unknown too, instead of too low. */
+export const allOrNone = <Part>(parts: ReadonlyArray<Part | null | undefined>): Part[] =>
+  parts.includes(null) || parts.includes(undefined) ? [] : parts as Part[]
 
 export const largest = (parts: ReadonlyArray<number | null | undefined>): number | null =>
   parts.reduce<number | null>((most, part) => part == null ? most : Math.max(most ?? part, part), null)

@@ -163,7 +163,9 @@ export function Action<Result, Preview> (props: ActionProps<Result, Preview>): V
 function Refused ({ problem, isGone }: { problem: Problem, isGone: boolean }): VNode {
   if (problem.code !== 'CHANGED') return <Failure problem={problem} />
   return <Notice tone='bad' title='This has changed meanwhile, so nothing was done.'>
-    {isGone ? 'It no longer exists as it was shown.' : <>{problem.message}. Check the dialog, and confirm again.</>}
+    {isGone
+      ? 'It no longer exists as it was shown.'
+      : `${sentence(problem.message)} Check the dialog, and confirm again.`}
   </Notice>
 }
 

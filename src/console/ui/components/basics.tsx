@@ -1,5 +1,6 @@
 /** The small parts that every screen uses. */
-import type { ComponentChildren, VNode } from 'preact'
+import { type ComponentChildren, createContext, type VNode } from 'preact'
+import { useContext } from 'preact/hooks'
 import type { Gap } from '../../api/schemas/common.ts'
 import { nowMs } from '../state/clock.ts'
 import { count, dateTime, type Known, percent, relative, sentence, unknown } from '../text/format.ts'
@@ -63,10 +64,22 @@ export function Card (
   </section>
 }
 
-/** Stands in for an empty list, and says what to do next. */
-export function Empty (
-  { icon, title, action, children }: Parent & { icon: IconName, title: string, action?: ComponentChildren }
-): VNode {
+/** Whether the response that is being shown has gaps. `Loaded` provides it. */
+export const HasGaps = createContext(false)
+
+interface EmptyProps extends Parent {
+  readonly icon: IconName
+  readonly title: string
+  readonly action?: ComponentChildren
+  /** Whether the text is true whatever the surrounding response lacks. */
+  readonly isCertain?: boolean
+}
+
+/** Stands in for an empty list, and says what to do next. If the response has gaps, the list may not be empty. */
+export function Empty ({ icon, title, action, isCertain, children }: EmptyProps): VNode {
+  if (useContext(HasGaps) && !isCertain) {
+    return <Empty icon='warning' title='Unknown' isCertain>Nothing was found, but a part of the data is missing.</Empty>
+  }
   return <div class='empty'>
     <span class='emblem'>
       <Icon name={icon} />

@@ -104,13 +104,19 @@ export function Row ({ children }: Parent): VNode {
  *
  * @param isFilter  applies a field as soon as the user leaves it, so that no other control acts on an older list
  * @param onSubmit  runs even if the values are unchanged
+ * @param answer  follows the form, but not while the fields ask something else
  */
 export function AddressForm (
-  { isFilter, onSubmit, children }: Parent & { isFilter?: boolean, onSubmit?: () => void }
+  { isFilter, onSubmit, answer, children }: Parent & {
+    isFilter?: boolean
+    onSubmit?: () => void
+    answer?: ComponentChildren
+  }
 ): VNode {
   const { query, change, replace } = useAddress()
   const form = useRef<HTMLFormElement>(null)
   const [resets, setResets] = useState(0)
+  const [isEdited, setEdited] = useState(false)
   /** An empty field is undefined, which removes its parameter. */
   const read = (): Values => {
     const values = valuesOf(form.current!)
@@ -120,6 +126,7 @@ export function AddressForm (
   const differs = (): boolean => Object.entries(read()).some(([name, value]) => value !== (query[name] || undefined))
   useLayoutEffect(() => {
     if (differs()) setResets(resets + 1)
+    setEdited(false)
   }, [query])
   const apply = (): void => {
     if (isFilter && form.current?.checkValidity() && differs()) change({ ...read(), cursor: undefined })
@@ -134,9 +141,20 @@ export function AddressForm (
   const keepFocus = (event: Event): void => {
     if ((event.target as Element).closest('button') !== null) event.preventDefault()
   }
-  return <form key={resets} ref={form} class='search' onMouseDown={keepFocus} onChange={apply} onSubmit={submit}>
-    {children}
-  </form>
+  const edit = (): void => setEdited(differs())
+  return <>
+    <form
+      key={resets}
+      ref={form}
+      class='search'
+      onMouseDown={keepFocus}
+      onInput={edit}
+      onChange={apply}
+      onSubmit={submit}>
+      {children}
+    </form>
+    {!isEdited && answer}
+  </>
 }
 
 /** Converts the value of a `datetime-local` field, which is in the browser's time zone, to an ISO time in UTC. */

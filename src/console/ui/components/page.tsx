@@ -6,9 +6,9 @@ import { MeContext } from '../state/me.ts'
 import { type Polled, polls } from '../state/polling.ts'
 import type { Problem } from '../state/request.ts'
 import { urlOf } from '../text/command.ts'
-import { sentence } from '../text/format.ts'
+import { plural, sentence } from '../text/format.ts'
 import { visible } from '../text/visible.ts'
-import { Button, Empty, Notice, type Parent } from './basics.tsx'
+import { Button, Empty, HasGaps, Notice, type Parent } from './basics.tsx'
 import { Command } from './code.tsx'
 import { Dialog, openDialog } from './dialog.tsx'
 import { Freshness, Outage } from './freshness.tsx'
@@ -70,21 +70,23 @@ export function Loaded<Data> (
     const { incomplete = [], items } = from.data as { incomplete?: readonly Gap[], items?: readonly unknown[] }
     const isEmpty = items?.length === 0
     if (isEmpty && incomplete.some(({ code }) => code === 'NOT_ALLOWED')) {
-      return <Empty icon='lock' title='You may not see this'>
+      return <Empty icon='lock' title='You may not see this' isCertain>
         {incomplete.map(({ detail }) => sentence(detail)).join(' ')}
       </Empty>
     }
+    // Without security there is nothing to miss. Outside a list, a missing right hides a part that says so itself.
+    const hasGaps = incomplete.some(({ code }) => code !== 'SECURITY_DISABLED' && (items || code !== 'NOT_ALLOWED'))
     return <div class={`loaded ${from.problem ? 'stale' : ''}`}>
       <Gaps gaps={incomplete} />
-      {children(from.data)}
+      <HasGaps.Provider value={hasGaps}>{children(from.data)}</HasGaps.Provider>
       {isEmpty && me?.isRestricted && <p class='muted'>You see only what your ACLs allow.</p>}
     </div>
   }
   if (from.problem?.status === 403) {
-    return <Empty icon='lock' title='You may not see this'>{sentence(from.problem.message)}</Empty>
+    return <Empty icon='lock' title='You may not see this' isCertain>{sentence(from.problem.message)}</Empty>
   }
   if (from.problem?.status === 404) {
-    return <Empty icon='search' title='Not found'>{sentence(from.problem.message)}</Empty>
+    return <Empty icon='search' title='Not found' isCertain>{sentence(from.problem.message)}</Empty>
   }
   if (from.problem !== undefined) return <Failure problem={from.problem} />
   return <div class='loading' role='progressbar' aria-label='Loading'>
@@ -94,13 +96,19 @@ export function Loaded<Data> (
   </div>
 }
 
+const openGapsMax = 6
+
 /** Says what a response lacks, so that a partial list is never taken for the whole. */
 export function Gaps ({ gaps = [] }: { gaps: readonly Gap[] | undefined }): VNode | null {
-  const details = [...new Set(gaps.map(gap => gap.detail))]
+  const details = [...new Set(gaps.map(gap => sentence(gap.detail)))]
+  const more = details.slice(openGapsMax)
   if (details.length === 0) return null
   return <Notice tone='warning' title='Incomplete.'>
-    {details.slice(0, 3).map(sentence).join(' ')}
-    {details.length > 3 && ` There are ${details.length - 3} more gaps.`}
+    {details.slice(0, openGapsMax).join(' ')}
+    {more.length > 0 && <details>
+      <summary>{plural(more.length, 'more gap')}</summary>
+      {more.join(' ')}
+    </details>}
   </Notice>
 }
 

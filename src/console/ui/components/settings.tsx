@@ -53,6 +53,14 @@ export function Settings (
 export const useShownSetting = (opened: Setting, call: Call<{ readonly settings: readonly Setting[] }>) =>
   useShown(opened, call, ({ settings }) => settings.find(({ name }) => name === opened.name))
 
+/** A small number without a unit is refused, whatever unit the description names. */
+const unitHint = (name: string): string =>
+  name.endsWith('.ms')
+    ? 'Write a unit, such as 500ms, 30s or 7d. '
+    : name.endsWith('.bytes')
+    ? 'Write a unit, such as 10MB. '
+    : ''
+
 /** The form of a dialog that changes a setting. */
 export function SettingField ({ setting }: { setting: Setting }): VNode {
   return <>
@@ -62,7 +70,7 @@ export function SettingField ({ setting }: { setting: Setting }): VNode {
       label='Value'
       initial={setting.value ?? ''}
       placeholder={setting.default ?? ''}
-      hint='An empty value restores the default.' />
+      hint={`${unitHint(setting.name)}An empty value restores the default.`} />
   </>
 }
 

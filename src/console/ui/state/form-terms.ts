@@ -2,11 +2,19 @@
 
 type Control = HTMLInputElement | HTMLSelectElement | HTMLTextAreaElement
 
-export function inFormTerms (detail: string): string {
+export function inFormTerms (detail: string, status: number): string {
   const form = document.querySelector('dialog[open] form') ?? document
   const controls = [...form.querySelectorAll<Control>('.field [name], .check [name]')]
   const labelOf = (name: string): string | undefined =>
     controls.find(control => control.name === name)?.labels?.[0]?.textContent
+  if (status !== 400) {
+    return detail
+      .replace(/(?<=^|; )\S+(?= has changed)/g, name => labelOf(name)?.replace(/.*/, '“$&”') ?? name)
+      .replace(
+        /, or use the option force( if it logs in without a password)/,
+        (_advice, condition: string) => labelOf('force') ? `, or tick “Force it”${condition}` : ''
+      )
+  }
   const [, path, reason = detail] = /^(?:body|query|path)\.(\S+): (.*)$/s.exec(detail) ?? []
   // Only a bare name in camel case is surely a field. Any other word may be English, or the user's own text.
   const text = reason.replace(/(?<!\S)[a-z]+[A-Z]\w+(?![^\s,;])/g, name => labelOf(name)?.replace(/.*/, '“$&”') ?? name)

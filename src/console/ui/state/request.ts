@@ -78,7 +78,7 @@ export async function send<Result> (call: Call<Result>, signal?: AbortSignal): P
   if (response.status === 401) loginsOffered.set(logins ?? loginsOffered.value ?? ['password'])
   const foreign = `The response (status ${response.status}) is not RingMQ's. Check the proxy in front of it.`
   const message = detail ?? title ?? foreign
-  throw new Problem(response.status, response.status === 400 ? inFormTerms(message) : message, code)
+  throw new Problem(response.status, inFormTerms(message, response.status), code)
 }
 
 function parsed (text: string): unknown {

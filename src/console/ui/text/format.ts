@@ -14,6 +14,8 @@ function orDash (format: (value: number) => string): (value: Known) => string {
 }
 
 export const count = orDash(value => whole.format(value))
+/** Formats a count that may lack a part. */
+export const atLeast = orDash(value => value === 0 ? unknown : `≥ ${count(value)}`)
 /** Formats a count of messages, with a sign if it is not exact. */
 export const messages = (counted: MessageCount | null | undefined): string =>
   counted == null ? unknown : { exact: '', estimate: '≈ ', 'at-most': '≤ ' }[counted.accuracy] + count(counted.count)
@@ -28,6 +30,12 @@ export const bytes = orDash(value => {
   return `${(index === 0 ? whole : rounded).format(value)} ${units[index]}`
 })
 export const byteRate = orDash(value => `${bytes(value)}/s`)
+/** Formats a limit in the unit in which a user has probably typed it, without rounding. */
+export const byteRateLimit = orDash(value => {
+  const units = Object.entries({ GiB: 2 ** 30, GB: 1e9, MiB: 2 ** 20, MB: 1e6, KiB: 1024, KB: 1000 })
+  const [unit, size] = units.find(([, size]) => value >= size && value % size === 0) ?? ['B', 1]
+  return `${count(value / size)} ${unit}/s`
+})
 
 /** Formats milliseconds with at most two units. */
 export const duration = orDash(ms => {

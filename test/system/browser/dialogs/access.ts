@@ -59,6 +59,23 @@ export const cases: readonly Case[] = [{
     await t.rejects(tab.confirm('Add'), /no user "denied"/)
   }
 }, {
+  dialog: 'access/acls AddAcl',
+  title: 'names the box that forces a denial, and no verdict outlasts its question',
+  async run (t, { tab }) {
+    await tab.open('/ui/access/acls', 'Add ACL')
+    await tab.action.getByLabel('Permission').selectOption('deny')
+    await tab.fill({ Principal: 'nobody', 'Resource name': 'news' })
+    await t.rejects(tab.confirm('Add'), /or tick “Force it” if/)
+
+    await tab.visit('/ui/access/explain?operation=Read&type=Topic&name=news')
+    const verdict = tab.page.getByText('This holds for clients')
+    t.match(await verdict.innerText(), /^Allowed/)
+    await tab.page.getByLabel('Principal').fill('nobody')
+    await verdict.waitFor({ state: 'detached' })
+    await tab.control('Check').click()
+    t.match(await verdict.innerText(), /^Refused/)
+  }
+}, {
   dialog: 'access/acls DeleteAcl',
   title: 'says that its ACL has gone, and spares a similar one',
   async run (t, { tab, client }) {
@@ -79,7 +96,7 @@ export const cases: readonly Case[] = [{
     await tab.open('/ui/access/quotas', `Edit the quota of Address ${ip}`)
     await tab.fill({ 'New connections': '5' })
     await client.admin().setQuotas({ ip }, { 'ringmq.connections': 200 })
-    t.match(await tab.confirmChanged('Save'), '200')
+    t.match(await tab.confirmChanged('Save'), '“Open connections” has changed from 100 to 200')
     await tab.submit('Save')
     t.same(await limitsOf(client, ip), { 'ringmq.connections': 200, connection_creation_rate: 5 })
     await tab.open('/ui/access/quotas', 'Add quota')

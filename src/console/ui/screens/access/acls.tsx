@@ -45,7 +45,9 @@ export function Acls ({ topic }: { topic?: string }): VNode {
   const acls = useSearchedList(isOff ? undefined : api('GET /acls', { query }))
   if (isOff) {
     return <Card>
-      <Empty icon='shield' title='ACLs need security'>Turn it on, then say here who may read and write what.</Empty>
+      <Empty icon='shield' title='ACLs need security' isCertain>
+        Turn it on, then say here who may read and write what.
+      </Empty>
     </Card>
   }
   return <Card>
@@ -214,8 +216,19 @@ export function Explain (): VNode {
         }
       })
   )
+  const answer = operation && (isNamed
+    ? <Loaded from={verdict}>
+      {({ isAllowed, detail, acls, host }) =>
+        <>
+          <Notice tone={isAllowed ? 'good' : 'bad'}>
+            {sentence(detail)} This holds for clients at {host}.
+          </Notice>
+          <AclTable acls={acls} empty={null} />
+        </>}
+    </Loaded>
+    : <Notice tone='info'>Enter the name of the resource.</Notice>)
   return <Card title='Why refused?' hint='Checks an operation as the broker would, without doing it.'>
-    <AddressForm>
+    <AddressForm answer={answer}>
       <Row>
         <Input name='principal' label='Principal' initial={query.principal} placeholder='Yourself' />
         <Select
@@ -231,15 +244,5 @@ export function Explain (): VNode {
         </div>
       </Row>
     </AddressForm>
-    {operation && !isNamed && <Notice tone='info'>Enter the name of the resource.</Notice>}
-    {operation && isNamed && <Loaded from={verdict}>
-      {({ isAllowed, detail, acls, host }) =>
-        <>
-          <Notice tone={isAllowed ? 'good' : 'bad'}>
-            {sentence(detail)} This holds for clients at {host}.
-          </Notice>
-          <AclTable acls={acls} empty={null} />
-        </>}
-    </Loaded>}
   </Card>
 }

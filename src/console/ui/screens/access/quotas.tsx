@@ -9,7 +9,7 @@ import { api, seen } from '../../state/api.ts'
 import { useMe } from '../../state/me.ts'
 import { useSearchedList } from '../../state/search.ts'
 import { useShown } from '../../state/shown.ts'
-import { byteRate, count } from '../../text/format.ts'
+import { byteRateLimit, count } from '../../text/format.ts'
 import { Force, Ineffective } from './acls.tsx'
 
 type Entity = Quota['entity']
@@ -21,8 +21,8 @@ const sizeHint = 'Bytes per second, such as 10MB.'
 const perSecond = (value: number): string => `${value}/s`
 
 const limits = [
-  { name: 'producer_byte_rate', title: 'Produce', hint: sizeHint, format: byteRate, fits: ofClients },
-  { name: 'consumer_byte_rate', title: 'Fetch', hint: sizeHint, format: byteRate, fits: ofClients },
+  { name: 'producer_byte_rate', title: 'Produce', hint: sizeHint, format: byteRateLimit, fits: ofClients },
+  { name: 'consumer_byte_rate', title: 'Fetch', hint: sizeHint, format: byteRateLimit, fits: ofClients },
   {
     name: 'request_percentage',
     title: 'Request time',

@@ -208,7 +208,7 @@ function Members ({ group }: { group: GroupDetails }): VNode {
       keyOf={member => member.id}
       sort='Client'
       empty={
-        <Empty icon='groups' title='No consumer is running'>
+        <Empty icon='groups' title='No consumer is running' isCertain>
           Start one with this group's name. It continues at the committed offsets.
         </Empty>
       }

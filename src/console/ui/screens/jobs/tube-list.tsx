@@ -1,5 +1,6 @@
 /** The list of tubes. */
 import type { VNode } from 'preact'
+import type { Gap } from '../../../api/schemas/common.ts'
 import type { Job, Tube } from '../../../api/schemas/jobs.ts'
 import { Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, type Parent, Stat, Stats } from '../../components/basics.tsx'
@@ -15,7 +16,7 @@ export function TubeList (): VNode {
   const tubes = useSearchedList(api('GET /tubes'))
   const items = tubes.data?.items
   return <Page title='Jobs' actions={<Opener kind='primary' icon='plus' dialog={<PutJob />}>Put job</Opener>}>
-    <JobCounts countOf={state => items && sum(items, tube => tube[state])} />
+    <JobCounts gaps={tubes.data?.incomplete} countOf={state => items && sum(items, tube => tube[state])} />
     <Card>
       <div class='toolbar'>
         <Filter label='Filter tubes' />
@@ -65,16 +66,18 @@ const failedColumn: Column<Tube> = numberColumn('Failed', tube => tube.failed, {
 })
 
 /** Shows the number of jobs in each state. The notes have no verb, so that they fit a count of 1 too. */
-export function JobCounts ({ countOf, children }: Parent & { countOf: (state: Job['state']) => Known }): VNode {
+export function JobCounts (
+  { countOf, gaps, children }: Parent & { countOf: (state: Job['state']) => Known, gaps?: readonly Gap[] | undefined }
+): VNode {
   return <Stats>
-    <Stat label='Ready' note='waiting for a worker'>{count(countOf('ready'))}</Stat>
-    <Stat label='Reserved' note='running in a worker'>{count(countOf('reserved'))}</Stat>
-    <Stat label='Delayed' note='due later'>{count(countOf('delayed'))}</Stat>
-    <Stat label='Failed' note='buried or held up' tone={Boolean(countOf('failed')) && 'bad'}>
+    <Stat label='Ready' gaps={gaps} note='waiting for a worker'>{count(countOf('ready'))}</Stat>
+    <Stat label='Reserved' gaps={gaps} note='running in a worker'>{count(countOf('reserved'))}</Stat>
+    <Stat label='Delayed' gaps={gaps} note='due later'>{count(countOf('delayed'))}</Stat>
+    <Stat label='Failed' gaps={gaps} note='buried or held up' tone={Boolean(countOf('failed')) && 'bad'}>
       {count(countOf('failed'))}
     </Stat>
     {Boolean(countOf('blocked')) &&
-      <Stat label='Blocked' note='waiting for other jobs'>{count(countOf('blocked'))}</Stat>}
+      <Stat label='Blocked' gaps={gaps} note='waiting for other jobs'>{count(countOf('blocked'))}</Stat>}
     {children}
   </Stats>
 }

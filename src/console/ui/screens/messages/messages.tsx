@@ -109,10 +109,11 @@ function Found ({ topic: { name, offsets: stored }, submits }: { topic: TopicDet
     ? <Empty
       icon='topics'
       title='No messages yet'
+      isCertain
       action={<Command call={api('POST /topics/:topic/messages', { topic: name, body: 'hello' })} />}>
       Produce one with the button above, with any Kafka client, or with curl.
     </Empty>
-    : <Empty icon='search' title={unjudged === 0 ? 'No message matches' : 'No match was found'}>
+    : <Empty icon='search' title={progress.gaps.length === 0 ? 'No message matches' : 'No match was found'} isCertain>
       {progress.gaps.length === 0 && 'The whole range was searched. '}Text must match in upper and lower case.
     </Empty>
   return <>
@@ -165,7 +166,9 @@ function Live ({ topic }: { topic: string }): VNode {
     </div>
     {messages.length > 0
       ? <MessageTable messages={messages} />
-      : <Empty icon='play' title='Waiting for new messages'>They appear here as soon as they are committed.</Empty>}
+      : <Empty icon='play' title='Waiting for new messages' isCertain>
+        They appear here as soon as they are committed.
+      </Empty>}
   </div>
 }
 

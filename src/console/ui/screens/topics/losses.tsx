@@ -5,7 +5,7 @@ import { Facts, Notice } from '../../components/basics.tsx'
 import { Checkbox, type Values } from '../../components/fields.tsx'
 import { Count } from '../../components/message-count.tsx'
 import { numberColumn, Table } from '../../components/table.tsx'
-import { api } from '../../state/api.ts'
+import { api, type Result } from '../../state/api.ts'
 import { count, listed } from '../../text/format.ts'
 
 export const retentionSettings = ['retention.ms', 'retention.bytes', 'cleanup.policy']
@@ -15,18 +15,25 @@ export function retentionPreview (name: string, valueOf: (values: Values) => str
   if (!retentionSettings.includes(name)) return {}
   return {
     preview: (values: Values) => api('GET /retention-losses', { query: { topic, [name]: valueOf(values) } }),
-    showPreview: ({ items }: { items: readonly RetentionLoss[] }) =>
+    showPreview: ({ items, incomplete }: Result<'GET /retention-losses'>) =>
       <>
-        {items.length > 0 &&
-          <Notice tone='warning' title='This deletes stored messages.'>It cannot be undone.</Notice>}
+        {(items.length > 0 || incomplete.length > 0) &&
+          <Notice
+            tone='warning'
+            title={`This ${items.some(({ offsets }) => offsets !== null) ? 'deletes' : 'may delete'} stored messages.`}>
+            It cannot be undone.
+          </Notice>}
         <Table<RetentionLoss>
           label='Messages that the retention deletes'
           rows={items}
           keyOf={loss => loss.topic}
-          empty={<p>This deletes none of the messages that are stored now.</p>}
+          empty={incomplete.length === 0 && <p>This deletes none of the messages that are stored now.</p>}
           columns={[
             { title: 'Topic', value: loss => loss.topic },
-            numberColumn('Deleted', loss => loss.offsets, { format: offsets => `up to ${count(offsets)}`, width: 140 }),
+            numberColumn('Deleted', loss => loss.offsets, {
+              format: offsets => offsets === null ? 'Unknown' : `up to ${count(offsets)}`,
+              width: 140
+            }),
             numberColumn('Stored', loss => loss.stored, { isMinor: true }),
             items.some(({ compacts }) => compacts) &&
             { title: 'Also deleted', wraps: true, value: loss => loss.compacts ? 'All but the last of each key' : '' }
@@ -35,15 +42,17 @@ export function retentionPreview (name: string, valueOf: (values: Values) => str
   }
 }
 
-export function Contents ({ messages, delayed, halves, schedules, groups }: TopicContents): VNode {
-  const unreadable = 'Unknown without Read on the topic'
+export function Contents ({ messages, delayed, halves, schedules, groups, incomplete }: TopicContents): VNode {
+  const unknown = schedules === null ? 'Unknown without Read on the topic' : 'Unknown'
+  const names = (found: readonly string[]): string =>
+    incomplete.length === 0 ? listed(found) || 'None' : found.length === 0 ? 'Unknown' : `At least ${listed(found)}`
   return <Facts
     facts={{
-      Messages: <Count of={messages} />,
-      'Delayed messages': delayed === null ? unreadable : count(delayed),
-      'Half messages': halves || undefined,
-      Schedules: schedules === null ? unreadable : listed(schedules) || 'None',
-      'Offsets of the groups': listed(groups) || 'None'
+      Messages: messages ? <Count of={messages} /> : 'Unknown',
+      'Delayed messages': delayed === null ? unknown : count(delayed),
+      'Half messages': halves === null ? unknown : halves || undefined,
+      Schedules: schedules === null ? unknown : names(schedules),
+      'Offsets of the groups': names(groups)
     }} />
 }
 

@@ -102,17 +102,18 @@ function SlotFinder ({ topic }: { topic: string }): VNode {
     title='Ordering slots'
     hint='Each message group has a slot, and each slot a partition, so its messages stay in order.'
     actions={<Opener dialog={<ReleaseSlots topic={topic} />}>Release slots</Opener>}>
-    <AddressForm>
+    <AddressForm
+      answer={messageGroup !== undefined &&
+        <Loaded from={place}>
+          {({ slot, partition }) =>
+            <p role='status' class='padded'>It has slot {slot}, on partition {count(partition)}.</p>}
+        </Loaded>}>
       <Row>
         <Input name='messageGroup' label='Message group' initial={messageGroup} required />
         <div class='actions'>
           <button type='submit' class='button'>Find its partition</button>
         </div>
       </Row>
-      {messageGroup !== undefined &&
-        <Loaded from={place}>
-          {({ slot, partition }) => <p role='status'>It has slot {slot}, on partition {count(partition)}.</p>}
-        </Loaded>}
     </AddressForm>
   </Card>
 }

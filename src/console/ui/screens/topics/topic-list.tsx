@@ -10,14 +10,14 @@ import { Filter, LoadedTable, numberColumn } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
 import { useSearchedList } from '../../state/search.ts'
-import { bytes, count, rate, sum } from '../../text/format.ts'
+import { atLeast, bytes, count, rate, sum } from '../../text/format.ts'
 import { CreateTopic } from './topic-actions.tsx'
 
 export function TopicList (): VNode {
   const { query, change } = useAddress()
   const internal = query.internal === undefined ? undefined : true
   const topics = useSearchedList(api('GET /topics', { query: { internal, count: true } }))
-  const items = topics.data?.items
+  const { items, incomplete: gaps } = topics.data ?? {}
   return <Page
     title='Topics'
     about={items?.some(({ stored }) => stored && stored.accuracy !== 'exact')
@@ -32,8 +32,8 @@ export function TopicList (): VNode {
     <Stats>
       <Stat label='Topics'>{count(topics.data?.total)}</Stat>
       <Stat label='Partitions'>{count(items && sum(items, topic => topic.partitions))}</Stat>
-      <Stat label='Size'>{bytes(items && sum(items, topic => topic.totalBytes))}</Stat>
-      <Stat label='Messages in'>{rate(items && sum(items, topic => topic.inRate))}</Stat>
+      <Stat label='Size' gaps={gaps}>{bytes(items && sum(items, topic => topic.totalBytes))}</Stat>
+      <Stat label='Messages in' gaps={gaps}>{rate(items && sum(items, topic => topic.inRate))}</Stat>
     </Stats>
     <Card>
       <div class='toolbar'>
@@ -74,7 +74,11 @@ export function TopicList (): VNode {
           numberColumn('Size', topic => topic.totalBytes, { width: 92, format: bytes, isMinor: true }),
           numberColumn('On disk', topic => topic.bytes, { width: 92, format: bytes, isMinor: true }),
           numberColumn('In', topic => topic.inRate, { width: 84, format: rate, isMinor: true }),
-          numberColumn('Groups', topic => topic.groups.length, { width: 78, isMinor: true }),
+          numberColumn('Groups', topic => topic.groups.length, {
+            width: 78,
+            format: gaps?.length ? atLeast : count,
+            isMinor: true
+          }),
           ...lagColumns<TopicSummary>()
         ]} />
     </Card>
