@@ -46,9 +46,9 @@ export async function exchangeWithConfluent (t: Test, proxy: OutageProxy): Promi
   for (const [topic, json] of orders) {
     const found = await cli('consume', topic, '--decode', '--with-keys', '--key', 'Zoë')
     t.same(found, { code: 0, stdout: `"Zoë"\t${json}\n`, stderr: '' })
-    const subjects = ['--subject', `${topic}-value`, '--key-subject', `${topic}-key`, '--message-type', 'Order']
-    const stderr = topic === 'json' ? '--message-type is ignored' : /^$/
-    t.match(await cli('produce', `${topic}-back`, json, '--key', 'cli', ...subjects), { code: 0, stderr })
+    const subjects = ['--subject', `${topic}-value`, '--key-subject', `${topic}-key`]
+    if (topic !== 'json') subjects.push('--message-type', 'Order')
+    t.match(await cli('produce', `${topic}-back`, json, '--key', 'cli', ...subjects), { code: 0, stderr: /^$/ })
 
     // On a busy machine, the first response may come before the schema.
     await until(async () =>

@@ -105,6 +105,7 @@ const notRun: Readonly<Record<string, string>> = {
   'docs/security/clients.md': "with the step, its commands are those of today's page",
   'docs/guides/consumer-groups.md': 'its commands are unchanged, and one no longer prints when the offsets expire',
   'docs/guides/from-kafka.md': "today's page only leaves out offsets.retention_minutes, which works as before",
+  'docs/guides/stream-processing.md': "today's page only leaves out --committed, which works as before",
   'docs/guides/go.md': "today's page only leaves out ringmq.delay=true, which works as before",
   'docs/guides/java.md': "today's page only leaves out ringmq.delay=true, which works as before",
   'docs/guides/python.md': "today's page only leaves out ringmq.delay=true and librdkafka's check.crcs"
