@@ -113,7 +113,7 @@ t.test('ticks that the broker has missed while it was down, behind a run that no
 t.test('jobs that wait, and buried jobs, with a silence', async t => {
   const { receiver, run, sdk } = await open(t, { alertsJobWaitMs: 500 })
   const admin = sdk.admin()
-  const silence = JSON.parse(await run('alerts silence JobsBuried --subject emails --for 1h --json'))
+  const { firing, ...silence } = JSON.parse(await run('alerts silence JobsBuried --subject emails --for 1h --json'))
   const queue = sdk.jobs()
   await queue.setLimits('limited', { concurrency: 1 })
   await queue.put('limited', 'runs', { ttr: '1h' })
