@@ -50,7 +50,7 @@ const tasks: Record<string, Task> = {
     await client.admin().createTopic({ name: 'imports', partitions: 1, config: { 'ringmq.dedup': 'id' } })
     await client.producer().send({ topic: 'imports', value: 'row', idempotencyKey: 'a' })
     await tab.go('Topics', 'imports', 'Partitions', 'Add partitions')
-    tab.expectError(/status of 4\d\d .*\/imports\/partitions$/)
+    tab.expectError(/status of 4\d\d .*\/imports\/partitions\?/)
     await t.rejects(tab.submit('Add'), /deduplication would miss/)
     await tab.action.getByLabel(/^Force it/).check()
     await tab.control('Add', tab.action).click()
@@ -171,6 +171,8 @@ const tasks: Record<string, Task> = {
       isDefaultOverlap: true
     }
     t.has(await queue.listSchedules(), [{ name: '<b>leap', topic: 'reports', timing }])
+    // A dialog that is opened before the page has refreshed shows the old schedule, and so would ask again.
+    await tab.visit(tab.page.url())
     await tab.control('Pause').click()
     await tab.submit('Pause schedule')
     await tab.control('Run now').click()
@@ -428,7 +430,7 @@ const tasks: Record<string, Task> = {
     t.same((await asAlice.admin().listTopics()).map(({ name }) => name), ['news'])
 
     const alice = await Tab.open(t, browser, origin)
-    alice.expectError(/status of 403 .*\/api\/v1\/topics\/news\/messages\/batch$/)
+    alice.expectError(/status of 403 .*\/api\/v1\/topics\/news\/messages\/batch\?/)
     await alice.logIn('alice', password)
     await alice.go('Topics')
     await alice.page.getByLabel('Filter topics').waitFor()
@@ -462,7 +464,7 @@ const tasks: Record<string, Task> = {
       resourceName: 'all*',
       patternType: 'literal'
     }])
-    tab.expectError(/status of 40[49] .*\/api\/v1\/users\/bob$/)
+    tab.expectError(/status of 40[49] .*\/api\/v1\/users\/bob\b/)
     await tab.go('Access', 'Add user')
     await tab.fill({ Name: 'bob', Password: 'second' })
     await t.rejects(tab.submit('Add'), /The user bob exists already/)
