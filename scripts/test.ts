@@ -20,7 +20,7 @@ import { maySkip } from './test/skips.ts'
 import { isSecondStage, testFiles, tierOf } from './test/tiers.ts'
 
 // A slow, busy machine stays within the first two: only what hangs meets them.
-const minutesMax = { file: 20, run: 77, repeats: 6 }
+const minutesMax = { file: 20, run: 72, repeats: 9 }
 /** The short run learns from this many commits which tests change together with a file. */
 const historyCommits = 1000
 
