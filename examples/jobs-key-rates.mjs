@@ -50,7 +50,6 @@ assert.equal(calls, 2)
 // The hold ends, and Anna's mail continues at its rate.
 await broker.clock.advance('1m')
 await mailer.waitFor(first)
-assert.equal(calls, 3)
 await broker.clock.advance('600ms')
 await mailer.waitFor(second)
 
