@@ -467,7 +467,7 @@ const bench: Choices = {
   'waiting-jobs': { about: 'the cost of five million jobs that nobody takes', command: 'bench/waiting-jobs.ts' },
   'waiting-keys': { about: 'the cost of a reserve while 100,000 keys wait', command: 'bench/waiting-keys.ts' },
   'jobs-library': { about: 'each storage of the job library', command: 'bench/jobs-library.ts' },
-  'job-features': { about: 'results, flows and schedules beside BullMQ', command: 'bench/job-features.ts' },
+  'job-loads': { about: 'each feature of jobs beside BullMQ', command: 'bench/job-loads/run.ts' },
   'job-lookups': { about: "a small tenant's lookups beside a million jobs", command: 'bench/job-lookups.ts' },
   'job-cancels': { about: 'the time until a cancellation reaches the handler', command: 'bench/job-cancels.ts' },
   scaling: { about: 'a prediction of throughput on more cores', command: 'bench/scaling.ts' },

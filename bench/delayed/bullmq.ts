@@ -18,6 +18,8 @@ const workers = 64
 interface Job {
   readonly id: string
   readonly data: { readonly mark: number }
+  readonly attemptsStarted: number
+  updateProgress(value: number): Promise<void>
   getChildrenValues(): Promise<Record<string, unknown>>
   waitUntilFinished(events: Closable): Promise<unknown>
 }
@@ -36,7 +38,8 @@ interface Queue extends Closable {
   remove(id: string): Promise<number>
   getDelayedCount(): Promise<number>
 }
-interface Worker {
+interface Worker extends Closable {
+  run(): Promise<void>
   waitUntilReady(): Promise<unknown>
   close(force?: boolean): Promise<void>
   on(event: 'error' | 'completed', listener: (error: Error) => void): void
@@ -106,7 +109,7 @@ export async function openBullmq ({ valueBytes }: QueueOptions): Promise<Delayed
     restart: async signal => {
       await queue.close()
       await redis.stop(signal)
-      redis = await startRedis('os', true)
+      redis = await startRedis('os', { keepData: true })
       while (!(await redisCall(redis.port, 'DBSIZE')).startsWith(':')) {
         await new Promise(resolve => setTimeout(resolve, 10))
       }

@@ -16,10 +16,13 @@ async function ensureInstalled (): Promise<void> {
   await runProgram('apt-get', ['install', '-y', '--no-install-recommends', 'redis-server'], { withinMs: 300_000, env })
 }
 
-/** `os`: append-only file without sync; `always`: synced before each answer, as its `appendfsync always` promises. */
-export async function startRedis (flush: Flush, keepData = false): Promise<Subject> {
+/** The append-only file is synced never (`os`), each second (`everysec`), or before each answer (`always`). */
+export async function startRedis (
+  flush: Flush | 'everysec',
+  { keepData = false, name = `redis-${flush}` } = {}
+): Promise<Subject> {
   await ensureInstalled()
-  const dataDir = dataFolder(`redis-${flush}`)
+  const dataDir = dataFolder(name)
   if (!keepData) rmSync(dataDir, { recursive: true, force: true })
   mkdirSync(dataDir, { recursive: true })
   const port = await freePort()
@@ -38,7 +41,7 @@ export async function startRedis (flush: Flush, keepData = false): Promise<Subje
       '--appendonly',
       'yes',
       '--appendfsync',
-      flush === 'always' ? 'always' : 'no',
+      flush === 'os' ? 'no' : flush,
       '--auto-aof-rewrite-percentage',
       '0',
       '--daemonize',

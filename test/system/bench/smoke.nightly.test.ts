@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { needsSeaweed } from '../../backup/seaweed.ts'
 import type { Result } from '../../../bench/harness.ts'
+import { loads } from '../../../bench/job-loads/loads.ts'
 import { runProgram } from '../../support/process-stats.ts'
 
 /** The name of the bench, and how many results a smoke run gives. */
@@ -17,7 +18,6 @@ const benches: Record<string, number> = {
   jobs: 3,
   'waiting-jobs': 1,
   'jobs-library': 2,
-  'job-features': 3,
   sdk: 9,
   ordered: 7,
   'slow-disk': 2,
@@ -62,6 +62,12 @@ for (const [name, count] of Object.entries(benches)) {
     }
   })
 }
+
+t.test('job-loads', async t => {
+  const args = ['bench/job-loads/run.ts', '--smoke', '--servers', 'ringmq']
+  const { stdout } = await runProgram(process.execPath, args, { withinMs: 300_000 })
+  t.same(stdout.match(/[\w-]+(?= \| ringmq(?: \| [\d,.]+){5} \|$)/gm), Object.keys(loads))
+})
 
 t.test('one-partition', async t => {
   const { stdout } = await runProgram(process.execPath, ['bench/one-partition.ts', '--smoke'], { withinMs: 300_000 })
