@@ -3,6 +3,8 @@ import { bool, byteString, int16, int32, int64, oneOf, string, struct } from './
 
 /** The most jobs or ids in one list of a request. */
 export const requestJobsMax = 10_000
+/** The most claims in one `jobFinish` request. */
+export const nextClaimsMax = 1000
 
 /** On the wire, each name in the following lists is encoded as its index. */
 export const jobStates = ['ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed', 'done'] as const

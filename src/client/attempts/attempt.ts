@@ -18,13 +18,14 @@ type Members = Record<string | symbol, unknown>
 export const lazySignal = { [Symbol.for('nodejs.util.inspect.custom')]: () => '[AbortSignal]' } as never
 
 export abstract class Attempt {
-  /** Set after a failure, because the handler may still be running. The promise settles when the handler ends. */
+  /** Set if the worker has stopped waiting for the handler. The promise settles when the handler ends. */
   unfinished: Promise<unknown> | undefined
   /** From then on, `cutoff` stays as it is. `signal` lasts until the outcome is stored. */
   protected hasReturned = false
   #controllers: Partial<Record<SignalName, AbortController>> | undefined
   #overdue: PromiseWithResolvers<never> | undefined
   #cancelTimer: (() => void) | undefined
+  #hasStoppedWaiting = false
   #hasEnded = false
 
   get signal (): AbortSignal {
@@ -54,7 +55,7 @@ export abstract class Attempt {
       running = handler()
       return await Promise.race([running, (this.#overdue = Promise.withResolvers<never>()).promise])
     } catch (error) {
-      this.unfinished = Promise.allSettled([running])
+      if (this.#hasStoppedWaiting) this.unfinished = Promise.allSettled([running])
       throw error
     } finally {
       this.hasReturned = true
@@ -76,6 +77,7 @@ export abstract class Attempt {
   }
 
   protected stopWaiting (reason: unknown): void {
+    this.#hasStoppedWaiting = true
     this.#overdue?.reject(reason)
   }
 

@@ -78,7 +78,7 @@ export class QueueCore {
       this.held.hold(job, lease)
       sweeps.start()
     }
-    this.workers = new WaitingWorkers(storage, hold, job => this.#releaseJob(job))
+    this.workers = new WaitingWorkers(storage, hold, job => this.releaseJob(job))
     this.waiters = new StatusWaiters(storage)
     this.cancellations = storage.cancel && new StatusPolls(storage)
     storage.onConnectionFailed?.(error => this.connectionListeners.forEach(listener => listener(error)))
@@ -279,10 +279,10 @@ export class QueueCore {
         if (!held.some(job => this.held.isDoubtful(job))) return held
       }
     } catch (error) {
-      for (const job of held) this.#releaseJob(job)
+      for (const job of held) this.releaseJob(job)
       throw error
     }
-    const releases = held.map(job => this.#releaseJob(job))
+    const releases = held.map(job => this.releaseJob(job))
     if (awaitsClaim === true) await Promise.all(releases)
     return []
   }
@@ -364,7 +364,7 @@ export class QueueCore {
   }
 
   /** Releases a job that has no worker any more. It retries in an outage, as an expired TTR would count as a crash. */
-  async #releaseJob (job: Job, outcome: Outcome = givenBack, relations?: Relations): Promise<void> {
+  async releaseJob (job: Job, outcome: Outcome = givenBack, relations?: Relations): Promise<void> {
     const endMs = this.held.of(job)?.deadlineMs ?? 0
     for (let failures = 1;; failures++) {
       const mayRetry = await this.finish(job, outcome, relations).then(() => false, isRetriable)
@@ -422,8 +422,8 @@ export class QueueCore {
       await within(reactMsMax, this.held.idle())
       // Do not release jobs taken with `reserve`. The program may still finish them, even from another process.
       for (const { job, hasHandler, outcome } of this.held.all()) {
-        if (outcome !== undefined) this.#releaseJob(job, outcome, { after: [], mayEnd: true })
-        else if (hasHandler) this.#releaseJob(job, interrupted)
+        if (outcome !== undefined) this.releaseJob(job, outcome, { after: [], mayEnd: true })
+        else if (hasHandler) this.releaseJob(job, interrupted)
       }
     }
     // A request for jobs may still be in flight. Wait briefly, so that the jobs that it reserves are released too.

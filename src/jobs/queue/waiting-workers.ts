@@ -5,8 +5,8 @@
  *  storage              lines               a line claims
  *  most storages        one                 in rounds; between rounds it sleeps until a job may be due, or until
  *                                           the next poll for jobs from other processes
- *  with waiting claims  one for each list   continuously; a worker that joins or leaves ends the claim, and the
- *  (brokers)            of topics           next claim is for the current workers
+ *  with waiting claims  one for each list   continuously; a worker that leaves ends the claim, and one that joins
+ *  (brokers)            of topics           is served by the next claim
  * ```
  *
  * If a wait ends while its claim is in flight, the worker still gets the response, including any job. After an abort or
@@ -15,6 +15,7 @@
  * An aborted long poll returns no jobs even if the storage is unreachable, so it does not prove that there are none.
  * When a worker's wait times out, the storage is therefore asked once more, without waiting.
  */
+import { BoundedSet } from '../../base/collections/bounded.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { hasFakeTimers } from '../../base/host/program-time.ts'
 import { RingMQError } from '../../client/errors/error.ts'
@@ -23,7 +24,7 @@ import { JobLease } from '../../client/jobs/job-lease.ts'
 import { startProgramTimer } from '../../client/timers.ts'
 import type { Job } from '../job.ts'
 import { reactMsMax } from '../stopping.ts'
-import type { JobStorage } from '../storage/storage.ts'
+import type { JobStorage, LastOutcome } from '../storage/storage.ts'
 import { noteSweepFailure } from './sweeps.ts'
 
 export interface WaitOptions {
@@ -67,6 +68,7 @@ interface Line {
 
 const workersMax = 10_000
 const claimJobsMax = 1000
+const drainedMax = 1000
 /** The interval for polling jobs that other processes have put. */
 const pollMs = 200
 /** Passed to `abort()` to end a long poll. Without an argument, each call would create a costly error object. */
@@ -81,6 +83,8 @@ export class WaitingWorkers {
   readonly #release: (job: Job) => void
   readonly #lines = new Map<string, Line>()
   readonly #turns = new EventLoopTurns()
+  /** The topics whose latest claim has left a worker without a job. */
+  readonly #drained = new BoundedSet<string>(drainedMax)
   #count = 0
   readonly #instanceId = uuidHex(cryptoRandom)
   #claims = 0
@@ -133,13 +137,30 @@ export class WaitingWorkers {
     const fail = (): void => reject(signal!.reason)
     const abort = (): void => awaitsClaim ? this.#end(line, worker, fail) : this.#leave(line, worker, fail)
     signal?.addEventListener('abort', abort, { once: true })
-    this.#wake(line)
+    // The poll in flight ends as soon as there is a job, so a worker that may wait need not end it.
+    if (!canWait || worker.isImmediate || line.inFlight === undefined) this.#wake(line)
     try {
       return await promise
     } finally {
       cancelTimeout?.()
       signal?.removeEventListener('abort', abort)
     }
+  }
+
+  /** Whether workers already wait in vain for this topic, as far as this queue knows. */
+  isDrained (topic: string): boolean {
+    return this.#drained.has(topic)
+  }
+
+  /** Reserves jobs with a new token, and tells the queue that it holds them. */
+  async claim (topics: readonly string[], count: number, waiting?: AbortSignal, after?: LastOutcome): Promise<Job[]> {
+    const [storage, token, lease] = [this.#storage, `${this.#instanceId}-${++this.#claims}`, new JobLease()]
+    const claimed = await (after !== undefined && storage.claimAfter !== undefined
+      ? storage.claimAfter(topics[0]!, count, token, after)
+      : storage.claim(topics, count, token, waiting))
+    const jobs = claimed.map(job => ({ ...job, token }))
+    for (const job of jobs) this.#onReserved(job, lease)
+    return jobs
   }
 
   /** Asks the storage for jobs again, because a job may be ready now or due sooner than expected. */
@@ -233,28 +254,32 @@ export class WaitingWorkers {
       return 0
     }
     const topics = [...new Set(groups.flatMap(([worker]) => worker!.topics))]
-    const sweeping = this.#storage.sweep(topics).catch((error: RingMQError) => {
+    const sweeping = this.#storage.sweepsInClaims === true ? undefined : this.#sweep(topics)
+    const ttrsMs = await Promise.all(groups.map(async workers => await this.#claimFor(line, workers)))
+    // Only workers that are left without a job need to know when the next one is due.
+    return Math.min(await (sweeping ?? (line.workers.size > 0 ? this.#sweep(topics) : Infinity)), ...ttrsMs)
+  }
+
+  async #sweep (topics: readonly string[]): Promise<number> {
+    return await this.#storage.sweep(topics).catch((error: RingMQError) => {
       noteSweepFailure(error)
       return pollMs
     })
-    const claims = groups.map(async workers => await this.#claimFor(line, workers))
-    return Math.min(await sweeping, ...await Promise.all(claims))
   }
 
   /** Reserves jobs for the workers. Returns the jobs' shortest time to run, after which one may be ready again. */
   async #claimFor (line: Line, workers: readonly Worker[]): Promise<number> {
     for (const worker of workers) worker.isRequested = true
-    const token = `${this.#instanceId}-${++this.#claims}`
     try {
       const wanted = workers.reduce((sum, { count }) => sum + count, 0)
       const waiting = line.waking?.signal
-      const lease = new JobLease()
-      const claimed = await this.#storage.claim(workers[0]!.topics, Math.min(wanted, claimJobsMax), token, waiting)
+      const { topics } = workers[0]!
+      const found = await this.claim(topics, Math.min(wanted, claimJobsMax), waiting)
       this.isAnswered = true
-      const found = claimed.map(job => ({ ...job, token }))
       const mayHaveMore = found.length === claimJobsMax
       if (mayHaveMore) line.mustRetry = true
-      for (const job of found) this.#onReserved(job, lease)
+      if (found.length === wanted || mayHaveMore) this.#drained.delete(topics[0]!)
+      else this.#drained.add(topics[0]!)
       let given = 0
       for (const worker of workers) {
         if (!line.workers.has(worker)) continue

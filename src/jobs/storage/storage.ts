@@ -97,6 +97,13 @@ export type Outcome =
     readonly stack?: string | undefined
   }
 
+/** The last of the outcomes that a claim travels with. @internal */
+export interface LastOutcome {
+  readonly id: number
+  /** Whether the claim must see the effects of that outcome, even if this takes a second sync. */
+  readonly mustFollow: boolean
+}
+
 /** How many jobs are in each state. Finished jobs whose results are kept do not count. */
 export type JobCounts = Readonly<Record<JobState, number>> & {
   /** The jobs that wait for other jobs, and are counted in no other state. It is omitted if there are none. */
@@ -122,6 +129,10 @@ export interface JobStorage
    * `sweep` does nothing.
    */
   readonly canWait?: boolean | undefined
+  /** Whether a claim shares the request of the outcomes that the storage has got in the same turn. @internal */
+  readonly claimsWithOutcomes?: boolean
+  /** Whether a claim makes the due jobs ready, so that only a short one must be followed by a sweep. @internal */
+  readonly sweepsInClaims?: boolean
   /** Whether the storage obeys `keyRate` and `holdKey`. @internal */
   readonly hasKeyLimits?: boolean
   /** Whether `keyRate` may allow less than one job a minute. @internal */
@@ -183,6 +194,11 @@ export interface JobStorage
    * @param waiting  if the storage can wait, the call waits for a job until this signal is aborted
    */
   claim(topics: readonly string[], count: number, token: string, waiting?: AbortSignal): Promise<StoredJob[]>
+  /**
+   * Takes the place of `claim` for workers whose outcomes the storage has just got. It may pass over ready jobs.
+   * @internal
+   */
+  claimAfter?(topic: string, count: number, token: string, after: LastOutcome): Promise<StoredJob[]>
   /**
    * Deletes, buries or releases a job, depending on `outcome`. If the job is reserved, the reservation ends.
    *

@@ -104,6 +104,11 @@ export class Isolation {
     return worker
   }
 
+  /** Whether a worker may reserve its next job without leaving and entering again. */
+  mayReserve (worker: symbol): boolean {
+    return !this.closed.aborted && this.#workers.has(worker) && !this.#admitted.has(worker)
+  }
+
   leave (worker: symbol): void {
     this.#workers.delete(worker)
     if (this.#workers.size === 0) this.#whenAlone()

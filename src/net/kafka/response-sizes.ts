@@ -35,6 +35,9 @@ export function admissionRuleOf (
   metadata: MetadataCache
 ): AdmissionRule | undefined {
   if (api === produce || api === fetch) return undefined
+  if (api === apis.jobFinish) {
+    return (request as RequestOf<typeof apis.jobFinish>).next.length > 0 ? 'counted' : undefined
+  }
   if (api === apis.jobTubes) return (request as RequestOf<typeof apis.jobTubes>).tube === '' ? 'lookup' : undefined
   if (api === apis.scheduleControl) {
     return (request as RequestOf<typeof apis.scheduleControl>).action === 'show' ? 'lookup' : undefined

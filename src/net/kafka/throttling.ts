@@ -119,6 +119,10 @@ function takenBytes ({ api, response }: Throttled): number {
   let bytes = 0
   if (api === apis.jobReserve) {
     for (const { body } of (response as ResponseOf<typeof apis.jobReserve>).jobs ?? []) bytes += body.length
+  } else if (api === apis.jobFinish) {
+    for (const { jobs } of (response as ResponseOf<typeof apis.jobFinish>).next ?? []) {
+      for (const { body } of jobs) bytes += body.length
+    }
   } else if (api === apis.jobWait || api === apis.jobChildren) {
     for (const { result, progress } of (response as ResponseOf<typeof apis.jobWait>).jobs ?? []) {
       bytes += (result?.length ?? 0) + (progress?.length ?? 0)

@@ -166,7 +166,23 @@ export const jobFinish = defineApi({
       holdKey: bool().tagged(9),
       /** With `postpone`, the job's new count of postponements, or 0. */
       postponements: int32().tagged(10)
-    })
+    }),
+    /**
+     * Claims for the workers' next jobs, which share a sync with the changes. They never wait, and may pass over ready
+     * jobs: for a limit, a missing right, or because all together return at most 1 MiB.
+     */
+    next: array({
+      tube: string(),
+      limit: int32(),
+      /** As in `jobReserve`. A retry repeats it, and gets the same jobs. */
+      token: int64(),
+      /** The last job that these workers finish. If limits or keys count it, the claim waits for its commit. */
+      afterId: int64(),
+      /** Whether the claim always waits for that commit, which may make a job ready. */
+      mustFollow: bool()
+    }).or([]).tagged(0),
+    /** How many requests with the tokens of `next` have failed, as in `jobReserve`. */
+    failures: int32().tagged(1)
   },
   response: {
     ...jobsError,
@@ -178,7 +194,9 @@ export const jobFinish = defineApi({
       isRepeated: bool().or(false),
       /** True if a release has cancelled the job, which then does not run again. */
       isCancelled: bool().tagged(0)
-    }).or([])
+    }).or([]),
+    /** The result of each claim. It is empty if the broker does not know the request's `next`. */
+    next: array({ errorCode: int16(), jobs: array({ ...reservedJob, body: byteString() }) }).or([]).tagged(0)
   }
 })
 

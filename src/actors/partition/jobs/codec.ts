@@ -106,6 +106,7 @@ export const jobCodecs = [
     waitMs: float64,
     tubes: list(text),
     failures: numberUnlessZero,
+    next: optional(struct<NonNullable<ClaimJobs['next']>>({ afterId: float64, mustFollow: flag, claims: int32 })),
     caller
   }),
   codec<JobsClaimed>('jobs-claimed', 33, { ...reply, jobs: list(claimedJob) }),

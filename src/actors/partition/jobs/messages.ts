@@ -474,6 +474,8 @@ export const jobRequests = {
     token: isId,
     /** How long to wait for a job. With 0, the claim does not wait. */
     waitMs: isAmount,
+    /** Set if the claim travels with outcomes, as one of `claims`. The request `jobFinish` explains the others. */
+    next: optional(shapeOf({ afterId: isCount, mustFollow: isBoolean, claims: isId })),
     failures,
     caller
   }),

@@ -10,6 +10,13 @@ export interface Addressed<Kind extends RequestKind> {
   readonly body: BodyOf<Kind>
 }
 
+export interface ReplyHooks<Kind extends RequestKind> {
+  /** Returns what is kept of a reply, whose bytes are valid only during this call. */
+  readonly kept: (reply: AnswerTo<Kind>) => AnswerTo<Kind>
+  /** Called if the client leaves before all actors have replied. */
+  readonly abandoned: () => void
+}
+
 /** @param respond  builds the response from the replies, in request order; any reply may be `undeliverable` */
 export function askSeveral<Kind extends RequestKind> (
   exchange: Exchange,
@@ -27,7 +34,8 @@ export function collectReplies<Kind extends RequestKind> (
   context: RequestContext,
   requests: ReadonlyArray<Addressed<Kind>>,
   deadlineMs: number,
-  collected: (replies: ReadonlyArray<AnswerTo<Kind>>) => void
+  collected: (replies: ReadonlyArray<AnswerTo<Kind>>) => void,
+  hooks?: ReplyHooks<Kind>
 ): void {
   const replies: Array<AnswerTo<Kind>> = []
   // Count one extra until all requests are sent, so that synchronous replies cannot complete the response early.
@@ -39,7 +47,7 @@ export function collectReplies<Kind extends RequestKind> (
   }
   const requester = {
     handleResponse: (part: number, reply: Reply): void => {
-      replies[part] = reply as AnswerTo<Kind>
+      replies[part] = hooks?.kept(reply as AnswerTo<Kind>) ?? reply as AnswerTo<Kind>
       settle()
     }
   }
@@ -47,6 +55,7 @@ export function collectReplies<Kind extends RequestKind> (
   exchange.work = {
     abandoned: () => {
       for (const correlation of correlations) context.gateway.forget(correlation)
+      hooks?.abandoned()
     },
     release: () => {}
   }

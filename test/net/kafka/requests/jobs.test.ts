@@ -2,7 +2,8 @@
 import t from 'tap'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { handleJobWait } from '../../../../src/net/kafka/requests/jobs/job-statuses.ts'
-import { handleJobFinish, handleJobPut } from '../../../../src/net/kafka/requests/jobs/jobs.ts'
+import { handleJobFinish } from '../../../../src/net/kafka/requests/jobs/job-finish.ts'
+import { handleJobPut } from '../../../../src/net/kafka/requests/jobs/jobs.ts'
 import type { Message } from '../../../../src/base/effect.ts'
 import type { AnyApi } from '../../../../src/protocol/api.ts'
 import { jobFind, jobFinish, jobPut } from '../../../../src/protocol/apis/jobs.ts'
@@ -15,7 +16,7 @@ function responseTo (handler: Handler, request: object): unknown {
   let response: unknown
   const exchange = { version: 1, session: {}, respond: (given: unknown) => (response = given) }
   const context = { gateway: {} }
-  handler(exchange as never, { retry: null, ...request } as never, context as never)
+  handler(exchange as never, { retry: null, next: [], ...request } as never, context as never)
   return response
 }
 

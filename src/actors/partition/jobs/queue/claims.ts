@@ -9,6 +9,9 @@
  *    +--> no job is ready: waits in its tubes until a job is ready, it times out, or it is ended
  * ```
  *
+ * A claim for a worker's *next* jobs travels with the outcomes of its last ones, whose response it must not hold up.
+ * It takes what it can get, and its "no jobs" promises nothing.
+ *
  * A repeated claim takes over the wait of an open one with its token. That one gets NOT_LEADER_OR_FOLLOWER at once,
  * which its sender retries if it still wants the jobs. If a waiting client's broker dies, the wait ends after a minute.
  */
@@ -30,7 +33,7 @@ import { isOwnerOf } from '../job-access.ts'
 import { jobBytes } from './job-bodies.ts'
 import { allTubesMax } from '../job-limits.ts'
 import type { JobDependencies } from '../job-dependencies.ts'
-import { keepsResult, runOf } from '../job-slots.ts'
+import { findJob, keepsResult, runOf } from '../job-slots.ts'
 import type { KeyUsages } from '../limits/key-usages.ts'
 import type { Limiter } from '../limits/limiter.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../messages.ts'
@@ -145,21 +148,35 @@ export class Claims {
 
   take (request: ClaimJobs, out: Outbox): void {
     this.#open.add(request)
-    const { waitMs } = request
+    const { waitMs, next } = request
     if (this.#isRepeated(request, out)) return
     const names = this.#readableTubes(request)
     // Reserving a job needs a log write. If the log is not writable, return an error: "no jobs" might be untrue.
     if (waitMs <= 0 && !this.#options.replica.canAppend) {
       return this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
     }
-    if (this.#isFull(names)) return this.#respond(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
+    if (this.#isFull(names)) {
+      return this.#respond(request, next === undefined ? ErrorCode.THROTTLING_QUOTA_EXCEEDED : ErrorCode.NONE, [], out)
+    }
     const tubes = names.map(name => this.#options.tables.tubes.get(name))
     const claim = this.#begin(request, tubes, Math.min(Math.max(1, request.limit), claimJobsMax), waitMs <= 0)
+    if (next !== undefined) return this.#takeNext(claim, next, names, out)
     if (this.#fill(claim, out)) return
     if (claim.isEnded) return this.#lookAgain(claim, names, looksMax, out)
     this.#wait(claim, request, out)
     // A leader that cannot write has not looked for jobs. It does so at the end of the first turn in which it can.
     if (!this.#options.replica.canAppend) { for (const tube of tubes) this.markReady(tube, out) }
+  }
+
+  #takeNext (claim: Claim, { afterId, mustFollow }: Next, names: readonly string[], out: Outbox): void {
+    const { busy, tables } = this.#options
+    // Until its outcome is committed, a job counts as running, for the limits and for the turns of the keys.
+    const countsRunning = claim.tubes.some(({ keys, limiter }) => keys !== undefined || limiter?.limits.concurrency)
+    const slot = mustFollow || countsRunning ? findJob(tables.slots, afterId) : -1
+    if (busy.has(slot)) return this.#lookAfter(slot, claim, names, () => this.#settle(claim, out), out)
+    if (!this.#fill(claim, out)) return this.#settle(claim, out)
+    // If the bodies were read only at the end of the turn, the reservations would miss the outcomes' write.
+    this.#readPicked(out)
   }
 
   /**
@@ -227,10 +244,14 @@ export class Claims {
 
   /** At the end of an event loop turn, gives newly ready jobs to waiting workers and starts reading the job bodies. */
   advance (out: Outbox): void {
-    const { tables, bodies } = this.#options
     const fresh = this.#fresh
     this.#fresh = new Set()
     for (const tube of fresh) for (const claim of tube.waiting) if (!this.#fill(claim, out)) break
+    this.#readPicked(out)
+  }
+
+  #readPicked (out: Outbox): void {
+    const { tables, bodies } = this.#options
     let count = 0
     for (const { claim } of this.#picked) {
       if (!this.#reading.has(claim)) {
@@ -396,16 +417,23 @@ export class Claims {
     const next = tables.tubes.best(claim.tubes)
     const slot = busy.has(next) ? next : looksLeft > 0 ? this.#leavingSlot(claim) : undefined
     if (slot === undefined) return this.#settle(claim, out)
+    this.#lookAfter(slot, claim, names, () => {
+      if (replica.canAppend) return this.#lookAgain(claim, names, looksLeft - 1, out)
+      this.#forget(claim)
+      this.#respond(claim.request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+    }, out)
+  }
+
+  /** Looks for jobs once the change of this slot is committed. */
+  #lookAfter (slot: number, claim: Claim, names: readonly string[], foundNone: () => void, out: Outbox): void {
+    const { busy, tables } = this.#options
     claim.open++
     for (const tube of claim.tubes) tables.tubes.drop(tube)
     busy.wait(slot, () => {
       claim.open--
       claim.tubes = names.map(name => tables.tubes.get(name))
-      if (claim.isAbandoned) return this.#settle(claim, out)
-      if (this.#fill(claim, out)) return
-      if (replica.canAppend) return this.#lookAgain(claim, names, looksLeft - 1, out)
-      this.#forget(claim)
-      this.#respond(claim.request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+      if (claim.isAbandoned) this.#settle(claim, out)
+      else if (!this.#fill(claim, out)) foundNone()
     })
   }
 
@@ -419,9 +447,12 @@ export class Claims {
     const { replica, tables } = this.#options
     const { slots } = tables
     const picked: number[] = []
+    const next = nextOf(claim)
+    const bytesMax = claimBytesMax / (next?.claims ?? 1)
     while (replica.canAppend && claim.open < claim.limit) {
       const slot = this.#best(claim, out)
-      if (slot === -1 || (claim.open > 0 && claim.bytes + slots.bodyBytes(slot) > claimBytesMax)) break
+      if (slot === -1) break
+      if (claim.bytes + slots.bodyBytes(slot) > bytesMax && (claim.open > 0 || next !== undefined)) break
       this.#pick(claim, slot)
       picked.push(slot)
     }
@@ -564,6 +595,7 @@ export class Claims {
       reservations.restart(request.token, deadlineOf)
       return this.#respond(request, ErrorCode.NONE, jobs, out)
     }
+    if (nextOf(claim) !== undefined) return this.#respond(request, ErrorCode.NONE, [], out)
     // Before answering "no jobs", wait until other workers' reservations of the last jobs are committed, and confirm
     // that this replica still leads. Until then, the answer could be wrong.
     const respondEmpty = (): void => responses.confirm(out, () => this.#respond(request, ErrorCode.NONE, [], out))
@@ -622,6 +654,9 @@ export class Claims {
     for (const { claim, slot } of this.#picked) assert(claim.open > 0 && busy.has(slot), 'a picked job is locked')
   }
 }
+
+type Next = NonNullable<ClaimJobs['next']>
+const nextOf = ({ request }: Claim): Next | undefined => request.kind === 'claim-jobs' ? request.next : undefined
 
 const noBody = new Uint8Array(0)
 

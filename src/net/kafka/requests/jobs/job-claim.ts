@@ -11,9 +11,16 @@ import type { Exchange, Polled, Work } from '../../session.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../../request-context.ts'
 import { undeliverableCode } from '../undeliverable.ts'
+import { copyOf } from './job-leader.ts'
 
 /** The fields by which the job queue's leader identifies a request to reserve jobs. */
 type ClaimKey = Pick<EndClaim, 'token' | 'caller'>
+
+/** Copies the job bodies, because the reply's buffer is reused before the response is sent. */
+export const withOwnBodies = (reply: JobsClaimed): JobsClaimed => ({
+  ...reply,
+  jobs: reply.jobs.map(job => ({ ...job, body: copyOf(job.body) }))
+})
 
 export class JobClaim implements Requester, Work {
   readonly #exchange: Exchange
@@ -41,10 +48,7 @@ export class JobClaim implements Requester, Work {
     if (reply.kind === 'undeliverable') {
       return this.#exchange.respond({ errorCode: undeliverableCode(reply as Undeliverable) })
     }
-    const { errorCode, jobs } = reply as JobsClaimed
-    // Copy the job bodies, because the reply's buffer is reused before the response is sent. `Buffer.from` takes small
-    // copies from Node's buffer pool.
-    this.#exchange.respond({ errorCode, jobs: jobs.map(job => ({ ...job, body: Buffer.from(job.body) })) })
+    this.#exchange.respond(withOwnBodies(reply as JobsClaimed))
   }
 
   /** Tells the leader to reply now, with the jobs that it has so far. */
