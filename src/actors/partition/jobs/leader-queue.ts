@@ -202,7 +202,7 @@ export class LeaderQueue {
     const respond = this.#respondToPut.bind(this)
     const admission = this.#admission = new JobAdmission({ ...shared, limits, stateMemory, results })
     const newJobs = this.#newJobs = new NewJobs(
-      { ...shared, state, admission, results, flowCancels, receipts, holds, respond }
+      { ...shared, state, admission, claims, results, flowCancels, receipts, holds, respond }
     )
     this.runs = new JobRuns({ ...shared, state, admission, newJobs })
     const pauses = this.#pauses = new Pauses({ ...shared, newJobs, receipts })

@@ -26,7 +26,8 @@ const workApis: ReadonlySet<AnyApi> = new Set<AnyApi>([
   apis.halfRollback,
   apis.jobPut,
   apis.jobReserve,
-  apis.jobFinish
+  apis.jobFinish,
+  apis.jobWait
 ])
 
 /** Whether requests of this API count when choosing the best thread for a connection. */

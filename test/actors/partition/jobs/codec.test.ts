@@ -108,6 +108,7 @@ const messages: readonly Hot[] = [
     limit: 1000,
     token: Number.MAX_SAFE_INTEGER,
     waitMs: 2 ** 40,
+    next: caller && { afterId: Number.MAX_SAFE_INTEGER, mustFollow: true, claims: 1000 },
     caller
   })),
   { kind: 'jobs-claimed', ...responded, jobs: [] },

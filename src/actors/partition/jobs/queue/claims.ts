@@ -193,6 +193,34 @@ export class Claims {
     this.#give(claim, [slot], out)
   }
 
+  /**
+   * Offers a new job to the claim that waits first in its tube, so that the job can be stored as reserved. If a claim
+   * is returned, call {@link offerStored} after the commit.
+   */
+  offer (name: string): Claim | undefined {
+    const { tubes } = this.#options.tables
+    const tube = tubes.find(name)
+    // Pauses, limits, keys and quotas can only judge a job that is stored.
+    if (tube?.pause !== -1 || (tube.limiter ?? tube.keys) !== undefined || tube.accounts.length > 0) return undefined
+    const claim = tube.waiting.values().next().value
+    if (claim === undefined || tubes.best(claim.tubes) !== -1) return undefined
+    claim.open++
+    this.#leave(claim)
+    return claim
+  }
+
+  offerStored (claim: Claim, id: number, body: Uint8Array, putMs: number, out: Outbox): void {
+    const { tables, reservations } = this.#options
+    const slot = findJob(tables.slots, id)
+    const reservation = reservations.of(slot)
+    claim.open--
+    if (reservation?.token === claim.request.token) {
+      addDuration(tables.tubes.figuresOf(slot), 'wait', 0)
+      claim.jobs.push(describe(slot, tables.store, reservation, body, putMs))
+    }
+    this.#resume(claim, out)
+  }
+
   /** Ends a claim's wait. Jobs that were already picked for it are still returned. */
   end (token: number, out: Outbox): void {
     const claim = this.#byToken.get(token)

@@ -2,6 +2,8 @@
  * Stores new jobs, in one batch per event loop turn. While a tube has a job with an idempotency key, in any state, no
  * second job with that key is stored.
  *
+ * A lone job for which a claim already waits is stored as reserved, which saves the reservation's sync.
+ *
  * Before a put is reported as a duplicate, any change to the existing job must be committed, and this broker must
  * confirm that it still leads, because the job may have ended under a newer leader.
  */
@@ -12,6 +14,7 @@ import type { Offset } from '../../../../base/ids.ts'
 import type { Columns } from '../../../../storage/pending/entries.ts'
 import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
+import type { Claims } from './claims.ts'
 import { jobBytes } from './job-bodies.ts'
 import { putBytesMax } from './job-entries.ts'
 import { type JobNumbers, numberJobs, scopedKey } from './job-numbers.ts'
@@ -58,6 +61,8 @@ interface PutInFlight extends Put {
   end: number
   /** The idempotency keys of the new jobs, see {@link scopedKey}. */
   readonly keys: readonly string[]
+  /** If the put's only job is stored as reserved, hands it to its claim. */
+  readonly handOut?: ((out: Outbox) => void) | undefined
 }
 
 type Dependencies = JobDependencies<
@@ -67,6 +72,7 @@ export interface NewJobsOptions extends Dependencies {
   /** The partition's state, which every replica derives from the log. `highestJob` is the highest job id so far. */
   readonly state: { highestJob: number, pendingFrom: Offset | undefined }
   readonly admission: JobAdmission
+  readonly claims: Claims
   readonly results: Results
   readonly flowCancels: FlowCancels
   readonly receipts: Receipts
@@ -145,10 +151,10 @@ export class NewJobs {
     if (refusal !== undefined) return responses.reject(request, refusal.errorCode, out, refusal.text)
     // A put of duplicates gets here even if the log accepts no appends. It then adds nothing to the batch.
     if (entries.isFull(allBytes) && replica.canAppend) this.flush(dateMs, out)
-    this.#write(jobs, numbers, request.retry, dateMs)
+    const handOut = this.#write(jobs, numbers, request.retry, dateMs)
     const { ids, known, keys } = numbers
     for (const key of keys) this.#waiting.set(key, [])
-    const put = { request, ids, known, charge, keys, end: 0 }
+    const put = { request, ids, known, charge, keys, end: 0, handOut }
     const hasReceipt = request.retry !== undefined && hasSpace && replica.canAppend
     if (hasReceipt) receipts.write(request, { ids, known })
     else if (charge.newJobs === 0) return responses.confirm(out, () => respond(put, out))
@@ -189,10 +195,16 @@ export class NewJobs {
   }
 
   /** Writes the new jobs. They share one batch, so a flow is never partly stored. */
-  #write (jobs: readonly NewJob[], { ids, roots }: JobNumbers, retry: RetryToken | undefined, dateMs: number): void {
-    const { tables, entries, bodies, state, receipts } = this.#options
+  #write (
+    jobs: readonly NewJob[],
+    { ids, roots }: JobNumbers,
+    retry: RetryToken | undefined,
+    dateMs: number
+  ): PutInFlight['handOut'] {
+    const { tables, entries, bodies, state, receipts, claims } = this.#options
     const hasNewLevel = this.#options.hasNewLevel()
     let bytesLeft = putTracesBytesMax
+    let handOut: PutInFlight['handOut']
     for (let index = 0; index < jobs.length; index++) {
       const id = ids[index]!
       if (id <= state.highestJob) continue
@@ -212,14 +224,29 @@ export class NewJobs {
         this.#writeReplaced(id, job, dateMs)
         continue
       }
+      const claim = jobs.length === 1 && due === atOnce && this.#mayOffer(job) ? claims.offer(tube) : undefined
+      const [slotState, attempts] = claim === undefined ? [SlotState.job, 0] : [SlotState.reserved, 1]
+      if (claim !== undefined && hasNewLevel && job.keepMs !== undefined) optional = { ...optional, startMs: dateMs }
+      const token = claim?.request.token ?? 0
       entries.put(
         id,
-        { due, state: SlotState.job, priority, attempts: 0, token: 0, idempotencyKey: ownId, ttrMs, tube, optional },
+        { due, state: slotState, priority, attempts, token, idempotencyKey: ownId, ttrMs, tube, optional },
         body,
         dateMs
       )
       bodies.keep(id, body, dateMs)
+      if (claim !== undefined) {
+        const own = bodies.kept(id)!
+        handOut = out => claims.offerStored(claim, id, own, dateMs, out)
+      }
     }
+    return handOut
+  }
+
+  /** Whether a job may start as soon as it is stored. It must overtake no earlier job, pause or limit in flight. */
+  #mayOffer ({ key, debounceId }: NewJob): boolean {
+    const isHandedOut = ({ handOut }: PutInFlight): boolean => handOut !== undefined
+    return (key ?? debounceId) === undefined && this.#ofTurn.every(isHandedOut) && this.#inFlight.every(isHandedOut)
   }
 
   /** Cancels a debounced job that arrived after a newer one. The cancelled job is stored only if it has `keepMs`. */
@@ -356,6 +383,7 @@ export class NewJobs {
     while (this.#inFlight.length > 0 && this.#inFlight[0]!.end <= end) {
       const put = this.#inFlight.shift()!
       this.#options.admission.count(put.charge, -1)
+      put.handOut?.(out)
       this.#options.respond(put, out)
       const waiting = put.keys.flatMap(key => this.#waiting.get(key)!)
       for (const key of put.keys) this.#waiting.delete(key)
