@@ -160,6 +160,11 @@ export class ActorSystem implements CellHost {
     return this.#turnCount
   }
 
+  /** The number of messages that this thread's actors have received. */
+  get receives (): number {
+    return this.#receives
+  }
+
   // ---- From outside: socket callbacks, programs, tests
 
   /**

@@ -28,6 +28,8 @@ export interface DiskFile {
   readonly fd?: number
   /** Writes all parts to the page cache, on this thread. @throws on any failure; some bytes may have been written */
   writeNow(parts: readonly Uint8Array[], position: number): void
+  /** Like `writeNow`, but the parts are then durable. Returns false, and writes nothing, if it cannot do that now. */
+  writeSyncedNow?(parts: readonly Uint8Array[], position: number): boolean
   /**
    * Extends the file, which ends at `position`, with zeros whose space is reserved but not written. It runs on this
    * thread. Returns false if the disk is full or cannot do that.

@@ -164,13 +164,23 @@ export class RealFile implements DiskFile, IoJob, SpareHolder {
   }
 
   writeNow (parts: readonly Uint8Array[], position: number): void {
+    this.#writeNow(this.fd, parts, position)
+  }
+
+  writeSyncedNow (parts: readonly Uint8Array[], position: number): boolean {
+    if (this.#syncFd < 0 || this.#isDirect || !this.#descriptors.spares.use(this)) return false
+    this.#writeNow(this.#syncFd, parts, position)
+    return true
+  }
+
+  #writeNow (fd: number, parts: readonly Uint8Array[], position: number): void {
     this.quotas.operations.onBlocking(true)
     try {
       let rest = parts
       for (let left = lengthOf(parts); left > 0;) {
         const written = rest.length === 1
-          ? fs.writeSync(this.fd, rest[0]!, 0, rest[0]!.length, position)
-          : fs.writevSync(this.fd, rest, position)
+          ? fs.writeSync(fd, rest[0]!, 0, rest[0]!.length, position)
+          : fs.writevSync(fd, rest, position)
         if (written === 0) throw stuckWrite(this.path)
         left -= written
         position += written

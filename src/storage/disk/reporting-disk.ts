@@ -62,6 +62,15 @@ class ReportingFile implements DiskFile {
     }
   }
 
+  writeSyncedNow (parts: readonly Uint8Array[], position: number): boolean {
+    try {
+      return this.#file.writeSyncedNow?.(parts, position) === true
+    } catch (error) {
+      report(this.#logger, 'write', this.path, error)
+      throw error
+    }
+  }
+
   reserveNow (position: number, bytes: number): boolean {
     return this.#file.reserveNow?.(position, bytes) === true
   }

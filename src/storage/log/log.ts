@@ -40,6 +40,7 @@ import { type LogReplay, walkLog } from './recovery/replay.ts'
 import { ReadableLog } from './readable-log.ts'
 import { type Expired, isDue, type LocalRetention, Retention, type RetentionMoment } from './segments/retention.ts'
 import type { Segment } from './segments/segment.ts'
+import type { LoneSyncs } from './writing/lone-syncs.ts'
 import { copyBytesMax, LogWriter, type OnAppend } from './writing/log-writer.ts'
 import type { ProducerStates, StorePart, SavedStore } from './recovery/state-snapshots.ts'
 import { saveUnlogged, type UnloggedDeletions } from './recovery/unlogged-deletions.ts'
@@ -191,6 +192,11 @@ export class Log extends ReadableLog {
   /** The last disk error, for use in diagnostic messages. */
   get failure (): unknown {
     return this.#files.failure
+  }
+
+  /** Lets synced writes run on this thread when `loneSyncs` allows it. */
+  useLoneSyncs (loneSyncs: LoneSyncs): void {
+    this.#writer.group.loneSyncs = loneSyncs
   }
 
   get onAppend (): OnAppend | undefined {

@@ -23,6 +23,7 @@ import type { LogConfig } from '../log-config.ts'
 import type { LogFiles } from '../log-files.ts'
 import type { LogWritten } from '../log-message.ts'
 import { DeferredWrite } from './deferred-write.ts'
+import type { LoneSyncs } from './lone-syncs.ts'
 import { Padding, paddingTuning } from './padding.ts'
 import type { Segment } from '../segments/segment.ts'
 
@@ -74,6 +75,8 @@ export class GroupWriter {
   /** Where the data in the log's files will end once the current write has completed. */
   end: LogPoint
   bytes = 0
+  /** Set if synced writes may run on this thread. */
+  loneSyncs: LoneSyncs | undefined
   /** Whether the current write syncs itself, so that it and all earlier data are on disk when it completes. */
   synced = false
   /** Whether the log must still sync the segment after the current write, to make its batches durable. */
@@ -160,6 +163,7 @@ export class GroupWriter {
     }
     if (this.synced || isSlow) {
       this.#parts = parts
+      if (this.synced && this.loneSyncs?.allows(this.bytes) === true && this.#writeSyncedNow(padded, position)) return
       return segment.file!.write(padded, position, this.synced, this.#onWritten)
     }
     if (!this.#addToJournal(parts, this.#writeNow(padded, position, startMs))) this.#complete()
@@ -189,6 +193,18 @@ export class GroupWriter {
     }
     this.#noteTime(startMs)
     return error
+  }
+
+  /** Returns false if the disk declines. Otherwise the write has completed, or failed. */
+  #writeSyncedNow (parts: readonly Uint8Array[], position: number): boolean {
+    let error: Error | undefined
+    try {
+      if (this.#files.writing.file!.writeSyncedNow?.(parts, position) !== true) return false
+    } catch (thrown) {
+      error = thrown as Error
+    }
+    this.#onWritten(error)
+    return true
   }
 
   /** Counts the current write among the thread's syncs, and returns whether the journal is the better way for it. */
@@ -257,7 +273,9 @@ export class GroupWriter {
     this.#inFlight = false
     if (this.#isAlways) this.#journals?.groupEnded()
     const isSynced = this.#isAlways && !this.needsSync
-    this.#onGroup(this.bytes, isSynced ? this.#clock.monotonicMs() - this.#startMs : 0, isSynced)
+    const tookMs = isSynced ? this.#clock.monotonicMs() - this.#startMs : 0
+    if (isSynced) this.loneSyncs?.took(tookMs)
+    this.#onGroup(this.bytes, tookMs, isSynced)
     this.#post!(this.#message)
     this.#settled?.()
   }
