@@ -84,6 +84,7 @@ export class Replica {
   #otherOfTwo = noMember
   /** Whether the controller has said that no other replica exists, and {@link continueAlone} has yet to run. */
   #isOnlyCopy = false
+  #isTurnEnding = false
   /** Whether to write the group's member list to the log even if unchanged, because the log may have lost it. */
   #mustLogTarget = false
   /** The term in which the desired membership was last passed to the Raft leader; 0 if it must be passed again. */
@@ -338,8 +339,13 @@ export class Replica {
     assert(this.#raft?.leading?.isSealed !== true, 'nothing is appended to a sealed log')
     this.log.append(batch, this.term, lastOffsetDeltaOf(batch, 0), maxTimestampOf(batch, 0), isLent ? out : undefined)
     this.#raft?.leading?.grew(batch.length)
-    out.turnEnd()
+    if (!this.#isTurnEnding) out.turnEnd()
     return this.log.logEndOffset
+  }
+
+  /** Announces that 'turn-end' follows in the same call of the actor, so that appends need not ask for another. */
+  expectTurnEnd (): void {
+    this.#isTurnEnding = true
   }
 
   /** Restarts the actor with an empty log, and without its vote. The old files stay until it has caught up. */
@@ -480,6 +486,7 @@ export class Replica {
   #handle (message: ReplicaMessage): LogEvent {
     switch (message.kind) {
       case 'turn-end':
+        this.#isTurnEnding = false
         this.log.flush(this.#out)
         this.#raft?.appended()
         return 'none'

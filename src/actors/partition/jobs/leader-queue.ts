@@ -142,6 +142,8 @@ export class LeaderQueue {
   /** The monotonic time at which the {@link JobsTime} timer fires. */
   #timeAt = Infinity
   #timer: TimerId | undefined
+  /** The end of the store at the last {@link advance}. */
+  #advancedEnd = -1
 
   constructor (options: LeaderQueueOptions, busy: BusySlots, time: QueueTime, host: QueueHost) {
     const { replica, reads, state, limits, stateMemory } = options
@@ -353,10 +355,14 @@ export class LeaderQueue {
   /** Sends the responses that were waiting for a log write to be applied, or for followers to confirm this leader. */
   advance (out: Outbox): void {
     if (!this.#isReady) return
-    this.#newJobs.advance(this.#tables.store.end, out)
-    this.#responses.serveConfirmed(this.#tables.store.end)
+    const { end } = this.#tables.store
+    this.#newJobs.advance(end, out)
+    this.#responses.serveConfirmed(end)
     if (this.#waiters.isDue) out.turnEnd()
-    this.#processDue(out)
+    // While a commit is on its way, the due work can wait for it: whatever it wrote would be committed later anyway.
+    if (end !== this.#advancedEnd || end === this.#replica.log.logEndOffset) this.#processDue(out)
+    else if (this.#hasTurnEndWork() && this.#replica.canAppend) out.turnEnd()
+    this.#advancedEnd = end
   }
 
   /** Appends the log entries from all requests of this event loop turn, in one batch per entry type. */
@@ -432,8 +438,12 @@ export class LeaderQueue {
     this.#results.processDue()
     this.#receipts.processDue()
     this.#keyUsages.processDue()
-    if (this.#claims.isDue || this.#newJobs.isDue || this.#entries.isDue) out.turnEnd()
+    if (this.#hasTurnEndWork()) out.turnEnd()
     this.#wake(out)
+  }
+
+  #hasTurnEndWork (): boolean {
+    return this.#claims.isDue || this.#newJobs.isDue || this.#entries.isDue
   }
 
   #wake (out: Outbox): void {
