@@ -34,6 +34,32 @@ const newJob = (tube: string, more: Partial<NewJob> = {}): NewJob => ({
 })
 const deleted = (id: number, token: number): JobToFinish => ({ id, token, to: 'deleted' })
 
+t.test('large bodies arrive intact while the broker reuses their memory, from its cache and from its log', async t => {
+  const broker = await openBroker(t)
+  const [{ jobs }, { jobs: worker }] = [open(t, broker), open(t, broker)]
+  const bodyOf = (priority: number): Buffer => Buffer.alloc([100_000, 20_000, 5000, 300_000][priority % 4]!, priority)
+  // The first 200 exceed the cache of 16 MiB.
+  const [backlog, count] = [200, 256]
+  const put = async (from: number, to: number): Promise<void> => {
+    for (let priority = from; priority < to; priority++) {
+      await jobs.put([newJob('a', { priority, body: bodyOf(priority) })])
+    }
+  }
+  const intact: boolean[] = []
+  let tokens = 0
+  const work = async (): Promise<void> => {
+    while (intact.length < count) {
+      const token = ++tokens
+      const claimed = await worker.reserve(['a'], { token, limit: 3 })
+      intact.push(...claimed.map(({ body, priority }) => bodyOf(priority).equals(body)))
+      if (claimed.length > 0) await worker.finish(claimed.map(({ id }) => deleted(id, token)))
+    }
+  }
+  await put(0, backlog)
+  await Promise.all([put(backlog, count), work(), work(), work()])
+  t.same(intact, Array(count).fill(true))
+})
+
 t.test('jobs are put, seen, reserved and finished', async t => {
   const { jobs } = open(t, await openBroker(t))
   t.same(await jobs.tubes(), [], 'nobody has used the queue yet')

@@ -446,6 +446,11 @@ t.test('pieces of a file come one behind the other, and what is not there is 0',
     Buffer.concat([Buffer.alloc(4), file.subarray(0, 61)])
   )
   t.same(await read([]), Buffer.alloc(0))
+  const used = Buffer.from('body')
+  await new Promise(resolve =>
+    reader.readPieces(directory, plan, [{ position: plan.bytes + 10, bytes: 4 }], resolve, used)
+  )
+  t.same(used, Buffer.alloc(4))
 })
 
 t.test('reads for a follower fetch each byte once, whatever the size of the batches', async t => {

@@ -156,7 +156,7 @@ export class LeaderQueue {
     this.#keysNow = () => hasManualClock ? time.wallMs : time.now
     this.#access = new JobAccess(options.tubeRights)
     this.#entries = new JobEntries(replica, busy, () => tables.slots)
-    this.#bodies = new JobBodies(replica, reads, stateMemory?.isShortAnywhere)
+    this.#bodies = new JobBodies(replica, reads, time, stateMemory?.isShortAnywhere)
     this.#responses = new JobResponses(replica)
     this.#histories = new JobHistories(jobLimits.historiesMax)
     this.#progress = new Progress(() => jobLimits.progressBytesMax)
@@ -466,6 +466,10 @@ export class LeaderQueue {
     if (this.#timer !== undefined) out.cancel(this.#timer)
     this.#timeAt = this.#time.now + waitMs
     this.#timer = out.timer<JobsTime>(waitMs, { kind: 'jobs-time' })
+  }
+
+  shrink (): void {
+    this.#bodies.shrink()
   }
 
   measureLimits (report: ReportLimit): void {

@@ -111,6 +111,11 @@ export class PendingJobs extends Pending {
     this.busy.free(slot, this.out, outcome)
   }
 
+  override shrink (out: Outbox): void {
+    super.shrink(out)
+    this.#queue.shrink()
+  }
+
   override checkInvariants (): void {
     super.checkInvariants()
     // A leader that has stepped down in a transfer no longer updates its queue, and stops it later.

@@ -10,7 +10,7 @@ export interface PendingReads {
    */
   batches(plan: ReadPlan, bytesMax: number, done: (batches: Uint8Array | undefined, position: number) => void): void
   /** Reads byte ranges of one segment file, and calls `done` once with them concatenated. Unreadable bytes are 0. */
-  pieces(plan: ReadPlan, pieces: readonly Piece[], done: (bytes: Uint8Array) => void): void
+  pieces(plan: ReadPlan, pieces: readonly Piece[], done: (bytes: Uint8Array) => void, into?: Uint8Array): void
   /** Closes the log's files once their reads have finished, so that deleted files give back their disk space. */
   closeFiles(): void
 }
@@ -26,7 +26,7 @@ export function readsOf (reader: SegmentReader, directory: string): PendingReads
       lease?.release()
       done(batches, position)
     }),
-    pieces: (plan, pieces, done) => reader.readPieces(directory, plan, pieces, done),
+    pieces: (plan, pieces, done, into) => reader.readPieces(directory, plan, pieces, done, into),
     closeFiles: () => reader.forget(directory)
   }
 }

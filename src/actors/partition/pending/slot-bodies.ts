@@ -8,6 +8,7 @@ import { type PackShare, shareOf, unpack } from '../../../storage/pending/packs.
 import type { BodyPlace, PendingSlots } from '../../../storage/pending/slots.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
+import type { BufferPool } from '../buffer-pool.ts'
 import type { PendingReplica } from './io.ts'
 import type { PendingReads } from './reads.ts'
 
@@ -76,13 +77,17 @@ export interface BodiesRead extends Effect {
   readonly gapsBytes: number
 }
 
-/** Returns an effect that reads the bodies of `wanted.slots` into `wanted.bodies`, and then posts `finished`. */
+/**
+ * Returns an effect that reads the bodies of `wanted.slots` into `wanted.bodies`, and then posts `finished`.
+ * @param pool  lends the memory, which it reuses once every body has been given back
+ */
 export function readBodies (
   wanted: SlotBodies,
   store: PendingStore,
   { log }: PendingReplica,
   reads: PendingReads,
-  finished: Message
+  finished: Message,
+  pool?: BufferPool
 ): BodiesRead {
   const { files, gapsBytes } = piecesOf(wanted.slots, store)
   const plans = files.map(({ segment }) => log.readStored(segment as Offset, 0, log.durableEndOffset))
@@ -93,23 +98,24 @@ export function readBodies (
       const done = (): void => {
         if (--left === 0) post(finished)
       }
-      for (const [i, { segment, pieces, parts }] of files.entries()) {
+      for (const [i, { segment, pieces, parts, bytes }] of files.entries()) {
         const plan = plans[i]
         // If the segment has disappeared, the plan names the one before it, which has other bodies at those positions.
         if (plan?.segmentBase !== segment) {
           done()
           continue
         }
-        reads.pieces({ ...plan, memory: undefined }, pieces, bytes => {
-          takeBodies(bytes, parts, wanted)
+        reads.pieces({ ...plan, memory: undefined }, pieces, read => {
+          takeBodies(read, parts, wanted, pool)
+          pool?.give(read)
           done()
-        })
+        }, pool?.take(bytes))
       }
     }
   }
 }
 
-function takeBodies (read: Uint8Array, parts: readonly Part[], { bodies }: SlotBodies): void {
+function takeBodies (read: Uint8Array, parts: readonly Part[], { bodies }: SlotBodies, pool?: BufferPool): void {
   let packStart = -1
   let unpacked: Uint8Array[] = []
   for (const { index, start, bytes, packed } of parts) {
@@ -120,7 +126,7 @@ function takeBodies (read: Uint8Array, parts: readonly Part[], { bodies }: SlotB
       // Copy the body, so that it does not keep the whole decompressed block in memory.
       body = unpacked[packed.index] && Buffer.from(unpacked[packed.index]!)
     }
-    if (body !== undefined && isBody(body)) bodies[index] = body
+    if (body !== undefined && isBody(body)) bodies[index] = pool?.hold(body) ?? body
   }
 }
 

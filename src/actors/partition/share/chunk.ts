@@ -17,7 +17,7 @@ import {
   recordCountOf
 } from '../../../protocol/record/record-batch.ts'
 import { next, varint } from '../../../protocol/record/record-parts.ts'
-import type { BufferPool } from './buffer-pool.ts'
+import type { BufferPool } from '../buffer-pool.ts'
 import { noKey } from './key-chains.ts'
 import { narrowHash, wideHash } from '../../../protocol/domain/share-key-hashes.ts'
 import { lowerBound } from './slots.ts'

@@ -1,6 +1,6 @@
 /** Bounds what the share states of one thread use: memory for windows and cached batches, and time for scans. */
 import { assert } from '../../../base/assert.ts'
-import { BufferPool } from './buffer-pool.ts'
+import { BufferPool } from '../buffer-pool.ts'
 import type { Chunk } from './chunk.ts'
 import { shareLimits } from './limits.ts'
 import type { ThrottleQueue } from './parking/scan-throttle.ts'

@@ -3,7 +3,7 @@ import { assert } from '../../../base/assert.ts'
 import { AcknowledgeType } from '../../../protocol/record/acknowledge-type.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
-import type { BufferPool } from './buffer-pool.ts'
+import type { BufferPool } from '../buffer-pool.ts'
 import type { Locks } from './locks.ts'
 import {
   emptyShareReplies,

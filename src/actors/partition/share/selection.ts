@@ -4,7 +4,7 @@
  */
 import { crc32c } from '../../../base/encoding/crc32c.ts'
 import { baseOffsetOf, batchHeaderBytes, batchPrefixBytes, setInt32 } from '../../../protocol/record/record-batch.ts'
-import type { BufferPool } from './buffer-pool.ts'
+import type { BufferPool } from '../buffer-pool.ts'
 import type { Batch, Chunk } from './chunk.ts'
 import type { Window } from './window.ts'
 

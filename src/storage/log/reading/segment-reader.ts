@@ -194,11 +194,18 @@ export class SegmentReader {
   }
 
   /**
-   * Reads any number of byte ranges from the segment file that `plan` names, and concatenates them in a new buffer.
+   * Reads any number of byte ranges from the segment file that `plan` names, and concatenates them in one buffer.
    * @param done  called exactly once with the buffer. Bytes that do not exist or could not be read are 0.
+   * @param into  a used buffer of the ranges' total size. It is cleared, or a failed read would return its old content.
    */
-  readPieces (directory: string, plan: ReadPlan, pieces: readonly Piece[], done: (bytes: Uint8Array) => void): void {
-    const bytes = new Uint8Array(pieces.reduce((sum, { bytes }) => sum + bytes, 0))
+  readPieces (
+    directory: string,
+    plan: ReadPlan,
+    pieces: readonly Piece[],
+    done: (bytes: Uint8Array) => void,
+    into?: Uint8Array
+  ): void {
+    const bytes = into?.fill(0) ?? new Uint8Array(pieces.reduce((sum, { bytes }) => sum + bytes, 0))
     const key = segmentPath(directory, plan.segmentBase, 'log')
     const read = (open: OpenFile): void => this.#readPieces(open, pieces, bytes, done)
     const open = this.#files.use(key, plan.fileId)

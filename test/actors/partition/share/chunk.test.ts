@@ -1,6 +1,6 @@
 /** Which records a read of the log yields, and how they are put into a response. */
 import t from 'tap'
-import { BufferPool } from '../../../../src/actors/partition/share/buffer-pool.ts'
+import { BufferPool } from '../../../../src/actors/partition/buffer-pool.ts'
 import { ChunkReader } from '../../../../src/actors/partition/share/chunk-reader.ts'
 import { Chunk } from '../../../../src/actors/partition/share/chunk.ts'
 import { noKey } from '../../../../src/actors/partition/share/key-chains.ts'

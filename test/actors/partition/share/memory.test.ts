@@ -1,7 +1,7 @@
 /** The bounds on what the share states of a thread use. */
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { BufferPool } from '../../../../src/actors/partition/share/buffer-pool.ts'
+import { BufferPool } from '../../../../src/actors/partition/buffer-pool.ts'
 import { Chunk } from '../../../../src/actors/partition/share/chunk.ts'
 import { shareLimits } from '../../../../src/actors/partition/share/limits.ts'
 import { ShareMemory } from '../../../../src/actors/partition/share/memory.ts'

@@ -1,6 +1,6 @@
 /** Which keys are parked, how their ranges shrink, and when the second scan gives them slots. */
 import t from 'tap'
-import { BufferPool } from '../../../../src/actors/partition/share/buffer-pool.ts'
+import { BufferPool } from '../../../../src/actors/partition/buffer-pool.ts'
 import { type ChunkRead, ChunkReader } from '../../../../src/actors/partition/share/chunk-reader.ts'
 import { Chunk } from '../../../../src/actors/partition/share/chunk.ts'
 import { noKey } from '../../../../src/actors/partition/share/key-chains.ts'

@@ -641,6 +641,7 @@ export class Claims {
   #respond (request: ClaimJobs | ClaimJob, errorCode: number, jobs: readonly ClaimedJob[], out: Outbox): void {
     if (!this.#open.delete(request)) return
     out.tell<JobsClaimed>(request.replyTo, { kind: 'jobs-claimed', correlation: request.correlation, errorCode, jobs })
+    for (const { body } of jobs) this.#options.bodies.release(body)
   }
 
   #leave (claim: Claim): void {

@@ -3,6 +3,8 @@
  * its own. The oldest piece is evicted first, and a piece is also freed when all its jobs have ended.
  */
 import { assert } from '../../../../base/assert.ts'
+import type { BufferPool } from '../../buffer-pool.ts'
+
 interface Piece {
   readonly memory: Uint8Array
   /** The id of the first job. The other ids are consecutive. */
@@ -21,12 +23,14 @@ export class NewestBodies {
   readonly #bytesMax: number
   readonly #pieceBytes: number
   readonly #isMemoryShort: () => boolean
+  readonly #pool: BufferPool | undefined
   /** The buffers, oldest first. New bodies go into the last one. */
   #pieces: Piece[] = []
   #bytes = 0
 
   /** @param pieceBytes the size of each of the cache's buffers; a larger body gets a buffer of its own */
-  constructor (bytesMax: number, pieceBytes: number, isMemoryShort = () => false) {
+  constructor (bytesMax: number, pieceBytes: number, isMemoryShort = () => false, pool?: BufferPool) {
+    this.#pool = pool
     this.#isMemoryShort = isMemoryShort
     this.#bytesMax = bytesMax
     this.#pieceBytes = pieceBytes
@@ -43,12 +47,13 @@ export class NewestBodies {
     piece.count++
   }
 
-  /** Returns the body, or undefined if it is not cached. The returned bytes are never overwritten. */
+  /** Returns the body, or undefined if it is not cached. It is not overwritten until the pool gets it back. */
   get (id: number): Uint8Array | undefined {
     const piece = this.#find(id)
     if (piece === undefined) return undefined
     const index = id - piece.firstId
-    return piece.memory.subarray(index === 0 ? 0 : piece.ends[index - 1]!, piece.ends[index]!)
+    const body = piece.memory.subarray(index === 0 ? 0 : piece.ends[index - 1]!, piece.ends[index]!)
+    return this.#pool?.hold(body) ?? body
   }
 
   /** Returns the time that was given with a cached body. */
@@ -84,7 +89,8 @@ export class NewestBodies {
     if (this.#pieces.at(-1)?.count === 0) this.#forget(this.#pieces.length - 1)
     const bytesMax = this.#isMemoryShort() ? this.#bytesMax / 8 : this.#bytesMax
     while (this.#pieces.length > 0 && this.#bytes + bytes > bytesMax) this.#forget(0)
-    const piece: Piece = { memory: new Uint8Array(bytes), firstId, ends: [], createdTimes: [], count: 0 }
+    const memory = this.#pool?.take(bytes) ?? new Uint8Array(bytes)
+    const piece: Piece = { memory, firstId, ends: [], createdTimes: [], count: 0 }
     this.#pieces.push(piece)
     this.#bytes += bytes
     return piece
@@ -93,6 +99,7 @@ export class NewestBodies {
   #forget (index: number): void {
     const [piece] = this.#pieces.splice(index, 1)
     this.#bytes -= piece!.memory.length
+    this.#pool?.give(piece!.memory)
   }
 
   checkInvariants (): void {

@@ -11,16 +11,10 @@ import type { Exchange, Polled, Work } from '../../session.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../../request-context.ts'
 import { undeliverableCode } from '../undeliverable.ts'
-import { copyOf } from './job-leader.ts'
+import { CopiedBodies } from './copied-bodies.ts'
 
 /** The fields by which the job queue's leader identifies a request to reserve jobs. */
 type ClaimKey = Pick<EndClaim, 'token' | 'caller'>
-
-/** Copies the job bodies, because the reply's buffer is reused before the response is sent. */
-export const withOwnBodies = (reply: JobsClaimed): JobsClaimed => ({
-  ...reply,
-  jobs: reply.jobs.map(job => ({ ...job, body: copyOf(job.body) }))
-})
 
 export class JobClaim implements Requester, Work {
   readonly #exchange: Exchange
@@ -48,7 +42,8 @@ export class JobClaim implements Requester, Work {
     if (reply.kind === 'undeliverable') {
       return this.#exchange.respond({ errorCode: undeliverableCode(reply as Undeliverable) })
     }
-    this.#exchange.respond(withOwnBodies(reply as JobsClaimed))
+    const copies = this.#exchange.work = new CopiedBodies(this.#context.reader)
+    this.#exchange.respond(copies.of(reply as JobsClaimed))
   }
 
   /** Tells the leader to reply now, with the jobs that it has so far. */

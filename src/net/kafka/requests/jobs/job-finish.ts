@@ -17,7 +17,7 @@ import type { Exchange } from '../../session.ts'
 import { collectReplies } from '../ask-several.ts'
 import { reject } from '../reject.ts'
 import { undeliverableCode } from '../undeliverable.ts'
-import { withOwnBodies } from './job-claim.ts'
+import { CopiedBodies } from './copied-bodies.ts'
 import { callerOf, deadlineMs, isValidRetry, leaderOf, retryOf } from './job-leader.ts'
 import { noteFinish } from './put-origins.ts'
 
@@ -41,7 +41,9 @@ export const handleJobFinish: Handler<'jobFinish'> = (exchange, request, context
   if (target === undefined || target === noActor) return reject(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   const caller = callerOf(exchange, context)
   const bodies = [...jobs.map(job => changeOf(job, exchange, caller)), ...claimsOf(request, exchange, caller)]
+  const copies = new CopiedBodies(context.reader)
   collectReplies(exchange, context, bodies.map(body => ({ target, body })), deadlineMs, replies => {
+    exchange.work = copies
     exchange.respond({
       errorCode: ErrorCode.NONE,
       jobs: (replies.slice(0, jobs.length) as Array<JobDone | Undeliverable>).map(reply =>
@@ -52,8 +54,9 @@ export const handleJobFinish: Handler<'jobFinish'> = (exchange, request, context
       )
     })
   }, {
-    kept: reply => reply.kind === 'jobs-claimed' ? withOwnBodies(reply) : reply,
+    kept: reply => reply.kind === 'jobs-claimed' ? copies.of(reply) : reply,
     abandoned: () => {
+      copies.release()
       for (const { token } of next) {
         context.gateway.tell<EndClaim>(target, { kind: 'end-claim', token, caller, isAbandoned: true })
       }

@@ -1,8 +1,8 @@
 /**
- * Reuses the buffers of chunks and responses. V8 answers a stream of large new buffers with full garbage collections,
- * which took a third of the broker's time. A buffer that is never returned is simply collected.
+ * Reuses the buffers of share groups and of job bodies. V8 answers a stream of large new buffers with full garbage
+ * collections, which took a third of the broker's time. A buffer that is never returned is simply collected.
  */
-import { assert } from '../../../base/assert.ts'
+import { assert } from '../../base/assert.ts'
 const pooledBytesMin = 4096
 const freeBytesMax = 8 << 20
 
@@ -10,7 +10,8 @@ export class BufferPool {
   /** The free buffers by size. */
   readonly #free = new Map<number, ArrayBufferLike[]>()
   readonly #returned: ArrayBufferLike[] = []
-  readonly #lent = new WeakSet<ArrayBufferLike>()
+  /** The number of holders of each lent buffer. */
+  readonly #lent = new WeakMap<ArrayBufferLike, number>()
   #bytes = 0
   #now = 0
 
@@ -23,7 +24,7 @@ export class BufferPool {
     let buffer = this.#free.get(size)?.pop()
     if (buffer === undefined) buffer = new ArrayBuffer(size)
     else this.#bytes -= size
-    this.#lent.add(buffer)
+    this.#lent.set(buffer, 1)
     return new Uint8Array(buffer, 0, length)
   }
 
@@ -33,9 +34,19 @@ export class BufferPool {
     return copy
   }
 
+  /** Keeps a part of a lent buffer intact until that part, too, is given back. One below 4 KiB keeps it for good. */
+  hold (part: Uint8Array): Uint8Array {
+    const holders = this.#lent.get(part.buffer)
+    if (holders !== undefined) this.#lent.set(part.buffer, holders + 1)
+    return part
+  }
+
   /** Returns bytes to the pool. They stay intact for this event loop turn, in which a message may still carry them. */
   give (bytes: Uint8Array): void {
-    if (bytes.length < pooledBytesMin || !this.#lent.delete(bytes.buffer)) return
+    const holders = bytes.length < pooledBytesMin ? undefined : this.#lent.get(bytes.buffer)
+    if (holders === undefined) return
+    if (holders > 1) return void this.#lent.set(bytes.buffer, holders - 1)
+    this.#lent.delete(bytes.buffer)
     const size = bytes.buffer.byteLength
     if (size > freeBytesMax) return
     // A full pool probably holds sizes that are no longer needed.
