@@ -27,11 +27,16 @@ export function errorStack (error: unknown, bytesMax: number): string {
   return joinedWithin(parts, bytesMax)
 }
 
+/** In an outage, thousands of jobs fail at the same place, and the search for secrets is the dearest step. */
+let last = { frames: '', masked: '' }
+
 function framesOf (error: unknown): string {
   try {
     const { stack } = error as { stack: string }
     const start = stack.indexOf('\n    at ')
-    return start < 0 ? '' : withoutSecrets(stack.slice(start, start + searchedLengthMax))
+    const frames = start < 0 ? '' : stack.slice(start, start + searchedLengthMax)
+    if (frames !== last.frames) last = { frames, masked: withoutSecrets(frames) }
+    return last.masked
   } catch {
     return ''
   }

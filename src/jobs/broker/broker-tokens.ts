@@ -1,5 +1,5 @@
 /** Hashes reservation tokens to the numbers that brokers use. A cache saves about a tenth of each job's cost. */
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 
 const tokensMax = 1000
 
@@ -18,8 +18,9 @@ export class BrokerTokens {
 
   /** Returns the token for a new claim. */
   begin (text: string): BrokerToken {
-    const digest = createHash('sha256').update(text).digest()
-    const number = (digest.readUInt32BE(0) * 2 ** 21 + (digest.readUInt32BE(4) >>> 11)) || 1
+    // Hexadecimal text is much cheaper to create than a buffer.
+    const hex = hash('sha256', text)
+    const number = (parseInt(hex.slice(0, 8), 16) * 2 ** 21 + (parseInt(hex.slice(8, 16), 16) >>> 11)) || 1
     const token = { number, ended: new Set<number>() }
     if (this.#tokens.size === tokensMax) this.#tokens.clear()
     this.#tokens.set(text, token)
