@@ -81,11 +81,13 @@ export async function checkLiveViews (t: Test, site: Site, links: string): Promi
   await tab.page.context().addInitScript("Object.defineProperty(document, 'hidden', { value: true, writable: true })")
   const [found, pages] = [new Map([['/ui', '/ui']]), new Map<string, Page>()]
   /** A view without data of its own, such as the ACLs of a broker without security, has none that could be old. */
-  const withData = new Set(['/ui/alerts'])
+  const withData = new Set<string>()
   for (const [view, address] of found) {
     const page = await tab.page.context().newPage()
     page.on('pageerror', error => tab.problems.push(`${view}: ${error.message}`))
     page.on('request', request => /\/api\/v1\/(?!(me|alerts)$)/.test(request.url()) && withData.add(view))
+    // Every page loads the alerts for its badge, but only these show them.
+    if (view.startsWith('/ui/alerts')) withData.add(view)
     pages.set(view, page)
     await page.goto(address)
     await page.locator('.frame main:not(:has([role=progressbar], [aria-busy=true])) h1').waitFor()
