@@ -84,6 +84,15 @@ export const apiCases: readonly ApiCase[] = [
     needs: undefined,
     allowed: noJobs
   }),
+  api(
+    'jobFinish',
+    ({ tube, token }) => ({ jobs: [], next: [{ tube, token, limit: 1, afterId: 0, mustFollow: false }] }),
+    {
+      needs: 'Read',
+      allowed: withBody,
+      denied: /^NONE .*"next":\[\{"errorCode":0,"jobs":\[\]/
+    }
+  ),
   ...[deleted, ready, buried, extended].map(to =>
     api('jobFinish', ({ id, token }) => ({ jobs: [{ id, token, to }] }), {
       needs: 'Read',

@@ -224,6 +224,8 @@ t.test('a worker over its consume rate finishes its job, and gets no other while
     t.has(await client.call(apis.jobFinish, 0, { jobs }), { throttleTimeMs: 0, jobs: [{ isDone: true }] })
     t.equal(await lines.ask(`delete ${(await lines.ask('reserve')).split(' ')[1]}`), 'DELETED')
     t.same(await reserve(2), [])
+    const claim = { tube: 'costly', limit: 1, token: 4, afterId: 0, mustFollow: false }
+    t.match(await client.call(apis.jobFinish, 0, { jobs: [], next: [claim] }), { next: [{ jobs: { length: 0 } }] })
     next = lines.ask('reserve')
     await until(async () => {
       const { connections } = await roots[0]!.call(apis.listConnections, 0, { search: '', limit: 100 })

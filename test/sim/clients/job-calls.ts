@@ -24,6 +24,8 @@ export interface Claim {
   readonly maxWaitMs: number
 }
 
+type Claimed = Pick<NonNullable<Response<typeof jobReserve>>, 'errorCode' | 'jobs'>
+
 /** How much longer than its wait a request may take. */
 const timeoutMs = 3000
 /** Clocks may be so much too fast. */
@@ -49,12 +51,17 @@ export class JobCalls {
 
   /** @param done  gets undefined if it is unknown whether jobs are reserved */
   reserve (client: SimClient, claim: Claim, done: (held: JobHeld[] | undefined) => void): void {
+    const received = this.claiming(client, claim.token)
+    this.call(client, jobReserve, 0, claim, response => done(received(response)))
+  }
+
+  /** Tells the invariants that a claim is sent. Returns a function for its response, which tells them its jobs. */
+  claiming (client: SimClient, token: number): (response: Claimed | undefined) => JobHeld[] | undefined {
     const { name: place, tell } = this.#options
-    const { token } = claim
     const requestedMs = client.world.nowMs
     tell(invariant => invariant.claimSent?.(token, requestedMs))
-    this.call(client, jobReserve, 0, claim, response => {
-      if (response?.errorCode !== ErrorCode.NONE) return done(undefined)
+    return response => {
+      if (response?.errorCode !== ErrorCode.NONE) return undefined
       const fromMs = client.world.nowMs
       const held = response.jobs.map(({ id, ttrMs, body }): JobHeld => ({
         place,
@@ -73,8 +80,8 @@ export class JobCalls {
         () => `${client.name}: has ${held.map(({ id }) => id).join(' ')} with token ${token}`
       )
       for (const job of held) tell(invariant => invariant.jobHeld?.(job))
-      done(held)
-    })
+      return held
+    }
   }
 
   /** Sends a request to the leader of partition 0 of the client's topic. */

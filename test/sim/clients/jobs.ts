@@ -118,9 +118,13 @@ export class Jobs {
       if (held === undefined) {
         return client.refresh(() => client.random.next() < 0.7 ? this.#work(client, token) : this.#work(client))
       }
-      for (const job of held) client.later(3000 * client.random.next() ** 2, () => this.#decide(client, job))
+      this.#run(client, held)
       again()
     })
+  }
+
+  #run (client: SimClient, held: readonly JobHeld[]): void {
+    for (const job of held) client.later(3000 * client.random.next() ** 2, () => this.#decide(client, job))
   }
 
   #decide (client: SimClient, held: JobHeld): void {
@@ -246,7 +250,13 @@ export class Jobs {
     const { id, token } = held
     // From now on another one may have it.
     if (what.to !== 'extended') held.untilMs = Math.min(held.untilMs, client.world.nowMs)
-    this.#calls.call(client, jobFinish, 0, { jobs: [{ id, token, ...what }] }, response => {
+    // Every second outcome asks for the worker's next job.
+    const next = this.#stopped || what.to === 'extended' || id % 2 === 0
+      ? []
+      : [{ tube: tubes[token % 2]!, limit: 1, token: this.#calls.nextToken(), afterId: id, mustFollow: id % 3 === 0 }]
+    const received = next.map(claim => this.#calls.claiming(client, claim.token))
+    this.#calls.call(client, jobFinish, 0, { jobs: [{ id, token, ...what }], next }, response => {
+      for (const [index, take] of received.entries()) this.#run(client, take(response?.next[index]) ?? [])
       const job = response?.jobs[0]
       const isDone = job?.errorCode === ErrorCode.NONE ? job.isDone : undefined
       client.world.note('jobs', 0, () => `${client.name}: ${id} with token ${token} to ${what.to}: ${isDone}`)

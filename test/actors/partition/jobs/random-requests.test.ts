@@ -53,7 +53,9 @@ class Clients {
     const put = (): object => ({ kind: 'put-jobs', jobs: this.#newJobs(), retry })
     const claim = (): object => {
       const waitMs = this.of(0, 100, 2000)
-      return this.#jobs.claimRequest({ tubes: this.of([tube], tubes), limit: this.of(1, 3), waitMs, token })
+      const request = this.#jobs.claimRequest({ tubes: this.of([tube], tubes), limit: this.of(1, 3), waitMs, token })
+      const next = { afterId: held.id, mustFollow: token % 4 === 0, claims: 1 }
+      return waitMs === 0 && token % 2 === 0 ? { ...request, next } : request
     }
     const finish = (): object => {
       const [to, delayMs] = [this.of('deleted', 'deleted', 'ready', 'buried'), this.of(0, 0, 150)]
