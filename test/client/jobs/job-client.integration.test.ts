@@ -156,22 +156,6 @@ t.test('a wait is ended by its signal, or by the end of the client: jobs go to o
   )
 })
 
-t.test('a client leaves at the moment at which its job comes: the job does not wait for its TTR', async t => {
-  const broker = await openBroker(t)
-  const { jobs } = open(t, broker)
-  for (let id = 1; id <= 20; id++) {
-    const leaving = open(t, broker)
-    const left = leaving.jobs.reserve(['a'], { token: id, waitMs: 3_600_000 }).catch(() => [])
-    await until(async () => (await jobs.tubes('a'))[0]?.waiting === 1)
-    const put = jobs.put([newJob('a')])
-    if (id % 2 === 0) await new Promise(resolve => setImmediate(resolve))
-    leaving.cluster.close()
-    const [mine] = await left
-    await put
-    if (mine === undefined) t.match(await jobs.reserve(['a'], { token: 100 + id, waitMs: 3_600_000 }), [{ id }])
-  }
-})
-
 t.test('after a lost response, a put and a finish are sent again', async t => {
   const requested: string[] = []
   const address = await serveJobs(t, api => {

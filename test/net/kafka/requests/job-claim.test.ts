@@ -4,7 +4,7 @@ import type { Message } from '../../../../src/base/effect.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
 import { internalConfig, jobsTopic } from '../../../../src/protocol/domain/internal-topics.ts'
-import { jobReserve } from '../../../../src/protocol/apis/jobs.ts'
+import { jobFinish, jobReserve } from '../../../../src/protocol/apis/jobs.ts'
 import { until } from '../../../support/until.ts'
 import { type AnyMessage, NetworkKit, partitionId, partitionImage } from '../../network-kit.ts'
 
@@ -38,4 +38,17 @@ t.test('the wait ends, and a job that comes all the same stays reserved: a repea
   await rejected
   await until(() => told.length > 1)
   t.strictSame(told.map(({ kind, token }) => [kind, token]), [['claim-jobs', 7], ['end-claim', 7]])
+})
+
+t.test('a client leaves before the response to its outcomes: the claims that came with them are abandoned', async t => {
+  const told: AnyMessage[] = []
+  const kit = await NetworkKit.open(t, { topics: [jobs], react: message => void told.push(message) })
+  const client = await kit.connect(t)
+  const next = [{ tube: 'a', limit: 1, token: 8, afterId: 1, mustFollow: false }]
+  const rejected = t.rejects(client.call(jobFinish, 1, { jobs: [{ id: 1, token: 7, to: 'deleted' }], next }), /closed/)
+  await until(() => told.length === 2)
+  client.close()
+  await rejected
+  await until(() => told.length === 3)
+  t.match(told, [{ kind: 'finish-job' }, { kind: 'claim-jobs' }, { kind: 'end-claim', token: 8, isAbandoned: true }])
 })
