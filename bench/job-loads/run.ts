@@ -97,18 +97,21 @@ for (const row of Object.keys(loads).filter(row => wants(rows, row))) {
     sides.push({ name, server: stack.use(await startContestant(name)), turns: [] as TurnResult[] })
   }
   for (let round = -warmUps; round < rounds; round++) {
-    for (const { name, server, turns } of round % 2 === 0 ? sides : sides.toReversed()) {
+    for (const { server, turns } of round % 2 === 0 ? sides : sides.toReversed()) {
       const turn = await server.turn(row)
-      if (round < 0) continue
-      turns.push(turn)
-      recordRound(row, name, { rate: rateOf(turn), cpu: cpuOf(turn) })
+      if (round >= 0) turns.push(turn)
     }
   }
-  const reference = sides[0]!.turns
+  const reference = sides[0]!
   for (const { name, turns } of sides) {
-    const figures = [rateOf, cpuOf, clientOf].map(of => median(turns.map(of)))
-    const ratios = [rateOf, cpuOf].map(of => median(turns.map((turn, round) => of(turn) / of(reference[round]!))))
-    console.log(`| ${[row, name, ...figures.map(figure), ...ratios.map(ratio => ratio.toFixed(2))].join(' | ')} |`)
+    const ratiosOf = (of: typeof rateOf): number[] => turns.map((turn, round) => of(turn) / of(reference.turns[round]!))
+    const [rates, cpus] = [ratiosOf(rateOf), ratiosOf(cpuOf)]
+    for (const [round, turn] of turns.entries()) {
+      const ratios = { 'ratio of rates': rates[round], 'ratio of CPU': cpus[round] }
+      recordRound(`${row} beside ${reference.name}`, name, { rate: rateOf(turn), cpu: cpuOf(turn), ...ratios })
+    }
+    const figures = [rateOf, cpuOf, clientOf].map(of => figure(median(turns.map(of))))
+    console.log(`| ${[row, name, ...figures, median(rates).toFixed(2), median(cpus).toFixed(2)].join(' | ')} |`)
   }
 }
 process.exit(0)

@@ -29,6 +29,8 @@ const commands: Readonly<Record<string, string>> = {
   mechanisms: 'mechanisms',
   start: 'startup --rows startup --servers ringmq,kafka',
   jobs: 'jobs --rows cycle --share 0.5',
+  'job-loads': 'job-loads --share 0.6',
+  'job-loads-everysec': 'job-loads --rows drain-1,drain-10,put-serial --servers bullmq-everysec,ringmq --share 0.6',
   delayed: 'delayed --rows lateness-10k --share 0.5',
   share: 'share cpu --rows 1KiB',
   clients: 'sdk --rows keyed-16',
