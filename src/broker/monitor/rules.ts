@@ -7,7 +7,7 @@ import { largestUses } from '../../runtime/metrics/memory-uses.ts'
 import { clockToleranceMs } from '../../base/timing/dates.ts'
 import { diskStalledSeconds, unfitCauses, unfitReasons } from '../../protocol/domain/unfitness.ts'
 import type { MonitorConfig } from '../../config/monitor-settings.ts'
-import type { RuleName } from '../../protocol/domain/alert.ts'
+import { nearLimitRatio, type RuleName } from '../../protocol/domain/alert.ts'
 import { exactDuration } from '../../base/text/units.ts'
 import { blockageAsText } from './blocked-keys.ts'
 import { firstCountOf, increaseOf, rateOf } from './counter-queries.ts'
@@ -15,7 +15,7 @@ import { quotaKinds } from '../../protocol/domain/prefix-quota.ts'
 import { expiringRatio } from './offset-samples.ts'
 import { parseQuotaSubject } from './quota-samples.ts'
 import type { Sample, Signal, Values } from './sample.ts'
-import { nearLimitRatio, type SharedLimit, sharedLimits } from '../../runtime/metrics/shared-limits.ts'
+import { type SharedLimit, sharedLimits } from '../../runtime/metrics/shared-limits.ts'
 
 const outageReasons = {
   denied: 'access to the store is refused; check the key, its rights and any certificate',

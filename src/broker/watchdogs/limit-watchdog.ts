@@ -1,10 +1,10 @@
 /** Shows how much of each shared limit is in use, and logs what uses one that is nearly reached. */
+import { nearLimitRatio } from '../../protocol/domain/alert.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import {
   type Holders,
-  nearLimitRatio,
   type ReportLimit,
   type SharedLimit,
   sharedLimitNames,

@@ -49,7 +49,10 @@ export async function deleteTopicRecords (session: Session, flags: TopicFlags): 
     : parsePlace('--before', before, allowedLimits)
   if (place.kind === 'earliest' || place.kind === 'newest') reject('--before', before, allowedLimits)
 
-  const { offsets: ranges } = await cluster.topicWithOffsets(name, topic => chosenPartitions(topic, config.partition))
+  const { offsets: ranges } = await cluster.topicWithOffsets(
+    name,
+    topic => chosenPartitions(topic, config.partition).filter(partition => listed?.has(partition) ?? true)
+  )
   const unknown = listed?.keys().find(partition => !ranges.has(partition))
   if (unknown !== undefined) throw usageError(`--before names partition ${unknown}, which is missing or not selected`)
   const limits = listed ?? (place.kind === 'time'

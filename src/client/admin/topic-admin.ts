@@ -114,12 +114,14 @@ export async function deleteBelow (
   await retrying(
     cluster.timeoutMs,
     async inTime => {
-      const info = await inTime(cluster.topic(topic)).catch((error: unknown) => {
-        const isUnknown = error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION'
-        throw isUnknown ? absent(`there is no topic ${topic}`) : error
-      })
-      const { partitions } = info
       const left = [...offsets].filter(([partition]) => !starts.has(partition))
+      const info = await inTime(cluster.topic(topic, false, left.map(([partition]) => partition))).catch(
+        (error: unknown) => {
+          const isUnknown = error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION'
+          throw isUnknown ? absent(`there is no topic ${topic}`) : error
+        }
+      )
+      const { partitions } = info
       const missing = left.find(([partition]) => partitions[partition] === undefined)
       if (missing !== undefined) throw absent(`topic ${topic} has no partition ${missing[0]}`)
       await inTime(freeSpace(cluster, info, left, hasStorageError))

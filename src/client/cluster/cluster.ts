@@ -433,16 +433,16 @@ export class Cluster {
 
   /**
    * Returns a topic once its partitions have leaders. It waits until the timeout for a newly created topic.
-   * @param only  the one partition that needs a leader; by default all do
+   * @param only  the partitions that need a leader; by default all do
    */
-  async topic (name: string, create = false, only?: number): Promise<TopicInfo> {
+  async topic (name: string, create = false, only?: readonly number[]): Promise<TopicInfo> {
     return retrying(
       this.timeoutMs,
       async () => {
         const [topic] = await this.topics([name], create)
         if (topic === undefined) throw topicError(name, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
         if (topic.partitions.length === 0) throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE)
-        const needed = topic.partitions.filter(({ index }) => only === undefined || index === only)
+        const needed = topic.partitions.filter(({ index }) => only?.includes(index) ?? true)
         const [first, ...others] = needed.filter(({ leader }) => leader < 0)
         if (first === undefined) return topic
         const which = `partition ${first.index} ${others.length === 0 ? 'has' : `and ${others.length} more have`}`

@@ -1,5 +1,6 @@
 import { isMemoryShortage, isQuotaRefusal, majority } from '../../protocol/domain/refusal-texts.ts'
 import { clusterResource, tubeResource } from '../../protocol/domain/acl.ts'
+import { settlementPrefix } from '../../protocol/domain/dead-letters.ts'
 import { ErrorCode, type ErrorName, errorName, isRetriable } from '../../protocol/domain/error-code.ts'
 import { RingMQError, shown } from './error.ts'
 
@@ -73,7 +74,8 @@ export function brokerError (errorCode: number, detail: string | null, needs: Ne
   const [missingRight, resource] = deniedRight(errorCode, needs) ?? []
   if (missingRight === undefined) return new BrokerError(errorCode, detail)
   const user = needs.user === undefined ? '' : ` for its user ${shown(needs.user)}`
-  const right = `${missingRight.operation} on ${resource}${user}`
+  const role = missingRight.resourceName.startsWith(settlementPrefix) ? ', which the role `redrive` grants' : ''
+  const right = `${missingRight.operation} on ${resource}${user}${role}`
   const error = new BrokerError(errorCode, `access denied: the client needs ${right}; see \`ringmq acl grant --help\``)
   return Object.assign(error, { missingRight })
 }

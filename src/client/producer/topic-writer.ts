@@ -90,7 +90,8 @@ export class TopicWriter {
    * @throws RangeError  if the topic lacks the requested partition
    */
   static async open (cluster: Cluster, options: TopicWriterOptions): Promise<TopicWriter> {
-    const topic = await cluster.topic(options.topic, true, options.partition).catch(error => {
+    const only = options.partition === undefined ? undefined : [options.partition]
+    const topic = await cluster.topic(options.topic, true, only).catch(error => {
       throw lookupFailure(error, options.topic, 'Write', cluster.username)
     })
     if (options.partition !== undefined && options.partition >= topic.partitions.length) {

@@ -1,5 +1,5 @@
 /** The names of a group's retry and dead-letter topics: `orders.billing.retry` and `orders.billing.dlq`. */
-import { derivedName, retrySuffix } from '../../protocol/domain/dead-letters.ts'
+import { derivedName, retrySuffix, settlementPrefix } from '../../protocol/domain/dead-letters.ts'
 import { defaultDeadSuffix } from './retry-policy.ts'
 
 export interface RetryNames {
@@ -21,7 +21,7 @@ export function retryNames (topic: string, group: string, deadSuffix = defaultDe
  * Returns the transactional id for resending and dropping dead letters. Only one program can use it at a time, so no
  * letter is resent twice. It must never change, because that has to hold between programs of different versions.
  */
-export const settlementIdOf = ({ deadLetters }: RetryNames): string => `ringmq-dead-letters-${deadLetters}`
+export const settlementIdOf = ({ deadLetters }: RetryNames): string => settlementPrefix + deadLetters
 
 /** Returns the value of `ringmq.retry.of`, which ties a retry or dead-letter topic to its topic and group. */
 export const retryOf = ({ topic, group }: Pick<RetryNames, 'topic' | 'group'>): string => `${topic}/${group}`.trim()

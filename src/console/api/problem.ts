@@ -80,7 +80,9 @@ export function problemOf (error: unknown, { right, path = '' }: { right?: strin
     type: 'about:blank',
     title: titles[status],
     status,
-    detail: message + hint,
+    detail: error instanceof ConnectionError && error.node !== undefined
+      ? `broker ${error.node} cannot be reached (${message}); if it is down, try again once others have taken over`
+      : message + hint,
     // A broker has found what `requireSeen` looks for, but atomically with the change.
     code: code === 'INVALID_UPDATE_VERSION' ? 'CHANGED' : code,
     canRetry: isQueueFull || ((canRetry || isMemoryRefusal(error)) && status >= 429),

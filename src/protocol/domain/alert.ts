@@ -1,5 +1,8 @@
 /** The types for alerts and silences that brokers and clients share. The alert rules are in monitor/rules.ts. */
 
+/** Above this share of a limit, the log warns and the alert fires. */
+export const nearLimitRatio = 0.8
+
 export const ruleNames = [
   'BrokerDown',
   'BrokerUnfit',

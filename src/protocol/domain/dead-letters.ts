@@ -9,6 +9,8 @@ export interface RetrySource {
 
 export const retrySourceKey = 'ringmq.retry.of'
 export const retrySuffix = '.retry'
+/** Begins the transactional id with which dead letters are resent or dropped. */
+export const settlementPrefix = 'ringmq-dead-letters-'
 /** Begins the metadata of a committed offset while a message of the partition waits in its consumer for a retry. */
 export const retryingMark = 'retrying'
 export const hasRetryingMark = (metadata: string | null): boolean => metadata?.split(' ', 1)[0] === retryingMark

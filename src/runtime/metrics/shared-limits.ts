@@ -37,8 +37,6 @@ export const sharedLimits = {
 
 export type SharedLimit = keyof typeof sharedLimits
 export const sharedLimitNames = Object.keys(sharedLimits) as SharedLimit[]
-/** Above this share of a limit, the log warns and the alert fires. */
-export const nearLimitRatio = 0.8
 
 /** Lists the names of what uses a limit, each with its amount. It is called only for a line in the log. */
 export type Holders = () => Iterable<readonly [name: string, amount: number]>

@@ -112,6 +112,19 @@ t.test('moves that take turns on a slow link have not stalled', async t => {
   t.same(waits(cluster), [])
 })
 
+t.test('a move has not stalled while its throttle may hold it back', async t => {
+  const cluster = clusterWith(4, { orders: [1, 2, 3] }, 1)
+  const pauseMs = 2 * stallMs
+  rebalance(cluster, {
+    moves: movesOf('orders', [1, 2, 4], 1),
+    bytesPerSecond: Math.ceil(4 * 2 ** 20 * 1000 / pauseMs)
+  })
+  cluster.advance(pauseMs)
+  t.same(waits(cluster), [])
+  cluster.advance(2 * stallMs)
+  t.same(waits(cluster), ['1 stalled 4'])
+})
+
 t.test('a repair and a drain have places of their own beside a slow rebalance', async t => {
   const cluster = clusterWith(6, { slow: [1, 2, 3], drained: [5], lost: [1, 2, 6] })
   for (const group of cluster.groups.all()) Object.defineProperty(group, 'copied', { get: () => cluster.now })

@@ -71,6 +71,26 @@ t.test('markers, aborted and delayed messages are not counted, also by a new lea
   t.same(await counted(async () => (await topicOf(topic)).stored), exactly(101))
 })
 
+t.test('a search and an export say where an open transaction has ended them', async t => {
+  const topic = 'hidden'
+  await admin.createTopic({ name: topic, partitions: 2 })
+  await producer.sendBatch(['a', 'b'].map(value => ({ topic, partition: 1, value })))
+  const gapsOf = async (query: string) => (await ok(`GET /topics/${topic}/messages?${query}`)).incomplete
+  await producer.transaction(async tx => {
+    await tx.send({ topic, partition: 1, value: 'open' })
+    await producer.send({ topic, partition: 1, value: 'needle' })
+    const gaps = [{ code: 'OPEN_TRANSACTION', detail: /at offset 2 of partition 1;/ }]
+    for (const query of ['contains=needle', 'order=newest&limit=1']) t.match(await gapsOf(query), gaps, query)
+    for (const query of ['isolation=read-uncommitted', 'partition=0', 'limit=1', 'order=newest&from=1']) {
+      t.same(await gapsOf(query), [], query)
+    }
+    const { headers, text } = await api(`GET /topics/${topic}/messages/export?summary=true`)
+    t.equal(headers['ringmq-incomplete'], 'OPEN_TRANSACTION')
+    t.match(JSON.parse(text.split('\n').at(-1)!), { messages: 2, incomplete: gaps })
+  })
+  await until(async () => (await gapsOf('')).length === 0)
+})
+
 t.test('compacted messages are not counted', async t => {
   const topic = 'prices'
   const config = { 'cleanup.policy': 'compact', 'segment.ms': '1', 'max.compaction.lag.ms': '1' }

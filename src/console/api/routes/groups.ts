@@ -196,11 +196,9 @@ function summaryOf (
     inRate: sample('topic.messagesIn', topic),
     isRetryTopic: failures.isRetryTopic(group.name, topic)
   }))
-  const { lagSeconds, ...lag } = lagTotals(lags, logs)
   return {
     ...group,
-    ...lag,
-    lagSeconds: lagSeconds ?? (sample('group.lagSeconds', group.name) || null),
+    ...lagTotals(lags, logs, sample('group.lagSeconds', group.name)),
     inRate: topics.some(({ inRate }) => inRate === null) ? null : total(topics.map(({ inRate }) => inRate)),
     // The brokers sample only the groups that have committed.
     outRate: sample('group.messagesOut', group.name) ??

@@ -64,7 +64,7 @@ export const messageRoutes = [
   }),
 
   route(schemas.searchMessages, async (context, { params, query }) => {
-    return (await searchOrWait(context, params.topic, query, query)).page
+    return (await searchOrWait(context, params.topic, { ...query, reportsHidden: true }, query)).page
   }),
 
   route(schemas.tailMessages, async (context, { params, query }, { headers }) => {

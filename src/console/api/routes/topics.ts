@@ -1,4 +1,5 @@
 /** The routes for topics and their settings. */
+import { retrySuffix } from '../../../protocol/domain/dead-letters.ts'
 import { creationOf, untilLed } from '../../../client/admin/admin.ts'
 import { fewestReplicas } from '../../../protocol/domain/placement/risks.ts'
 import { addPartitions, deleteBelow, previewDeletion, storedValue } from '../../../client/admin/topic-admin.ts'
@@ -165,21 +166,24 @@ async function describe (
     const logs = await logsOf(survey, topics)
     const lags = await lagsOf(survey, logs, positions, limits)
     const [stored] = isCounting ? await Promise.all([countStored(survey, logs), countUnread(survey, logs, lags)]) : []
-    const keys = [...new Set(lags.filter(({ lagSeconds }) => lagSeconds === null).map(({ group }) => group))]
-    const groupSample = await currentSamples(survey, ['group.lagSeconds'], { keys })
-    return { logs, stored, groupSample, lags: Map.groupBy(lags, ({ topic }) => topic) }
+    // The brokers estimate one age for a whole group, so it tells nothing about one of several topics.
+    const read = Map.groupBy(positions.filter(({ topic }) => !topic.endsWith(retrySuffix)), ({ group }) => group)
+    const unaged = Map.groupBy(lags.filter(({ lagSeconds }) => lagSeconds === null), ({ group }) => group)
+    const keys = [...unaged.keys()].filter(group => new Set(read.get(group)?.map(({ topic }) => topic)).size <= 1)
+    const sample = await currentSamples(survey, ['group.lagSeconds'], { keys })
+    const ages = new Map(keys.map(group => [group, sample('group.lagSeconds', group)]))
+    return { logs, stored, ages, lags: Map.groupBy(lags, ({ topic }) => topic) }
   }
-  const [{ logs, stored, groupSample, lags }, sizes, kinds, sample] = await Promise.all([
+  const [{ logs, stored, ages, lags }, sizes, kinds, sample] = await Promise.all([
     readLags(),
     sizesOf(survey, topics),
     kindsOf(survey, topics),
     currentSamples(survey, ['topic.messagesIn', 'topic.messagesOut'], { keys: topics.map(({ name }) => name) })
   ])
   const summaries = topics.map(({ name, id, partitions }): schemas.TopicSummary => {
-    const groups = Array.from(Map.groupBy(lags.get(name) ?? [], ({ group }) => group), ([group, own]) => {
-      const { lagSeconds, ...lag } = lagTotals(own, logs)
-      return { group, ...lag, lagSeconds: lagSeconds ?? (groupSample('group.lagSeconds', group) || null) }
-    })
+    const groups = Array.from(Map.groupBy(lags.get(name) ?? [], ({ group }) => group), ([group, own]) => (
+      { group, ...lagTotals(own, logs, ages.get(group)) }
+    ))
     const offsets = total(allOrNone(partitions.map(({ index }) => {
       const [start, end] = [logs.starts.get(name, index), logs.ends.get(name, index)]
       return start === null || end === null ? null : end - start
@@ -203,7 +207,8 @@ async function describe (
       groups,
       lag: largest(groups.map(({ lag }) => lag)),
       isLagPartial: lacksGroups || groups.some(({ isLagPartial }) => isLagPartial),
-      lagSeconds: largest(groups.map(({ lagSeconds }) => lagSeconds))
+      lagSeconds: largest(groups.map(({ lagSeconds }) => lagSeconds)),
+      ...groups.some(({ isAgeEstimated }) => isAgeEstimated) && { isAgeEstimated: true }
     }
   })
   return { summaries, logs, sizes, stored }

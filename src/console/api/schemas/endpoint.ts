@@ -86,3 +86,6 @@ export function shortFact (fact: unknown): unknown {
 
 /** How often an idle stream sends an event, by which its client and proxies can tell it from a lost connection. */
 export const heartbeatMs = 5000
+
+/** The code of the gap that a search has if it ends at an open transaction. */
+export const openTransaction = 'OPEN_TRANSACTION'

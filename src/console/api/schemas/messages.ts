@@ -190,7 +190,8 @@ export const searchMessages = endpoint({
   summary: 'Read or search messages',
   description: 'A message must pass all filters. A search stops after 5 s or 256 MiB; repeat it with the `cursor` ' +
     'until it is `done`. It is complete only if no page has an entry in `incomplete`, where `messages` counts those ' +
-    'that it could not judge. With `wait`, a request that finds nothing waits for new messages.',
+    'that it could not judge, and `OPEN_TRANSACTION` says where one hides the later offsets. ' +
+    'With `wait`, a request that finds nothing waits for new messages.',
   right: 'Read on the topic',
   params: ofTopic,
   query: { ...ranging, ...paging(100), wait: v.optional(duration('60s'), 0) },
@@ -220,7 +221,8 @@ export const exportMessages = endpoint({
   description: 'A CSV cell that a spreadsheet would take for a formula gets an apostrophe in front. A download that ' +
     'cannot be completed is cut off, so that it never looks complete. With `undecoded=skip`, the header ' +
     '`RingMQ-Incomplete` is `UNDECODED_MESSAGE` if messages are left out, or `UNKNOWN` if the download begins before ' +
-    'the search has ended. `RingMQ-Skipped` has their number, with a `+` if more may follow.',
+    'the search has ended. `RingMQ-Skipped` has their number, with a `+` if more may follow. ' +
+    'In any export, `RingMQ-Incomplete` is `OPEN_TRANSACTION` if one hides the later offsets of a partition.',
   right: 'Read on the topic',
   params: ofTopic,
   query: {

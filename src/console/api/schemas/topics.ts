@@ -34,7 +34,10 @@ const isLagPartial = doc(
   v.boolean(),
   'Whether `lag` omits partitions, as they have no committed offset, leader or coordinator.'
 )
-export const lagTotals = { ...lagFields, isLagPartial }
+const isAgeEstimated = v.optional(
+  doc(v.boolean(), 'Set if `lagSeconds` is only a lower bound, because not every next message was read.')
+)
+export const lagTotals = { ...lagFields, isLagPartial, isAgeEstimated }
 
 const archive = doc(
   v.nullable(v.object({
@@ -71,7 +74,8 @@ const topic = {
   lag: doc(known, 'The largest lag of a group.'),
   unread: messageCount('The most messages that a group has left to read.'),
   isLagPartial,
-  lagSeconds: known
+  lagSeconds: known,
+  isAgeEstimated
 }
 
 export const topicSummary = v.object({ ...topic, partitions: v.number() })

@@ -12,6 +12,8 @@ import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import { pageBytesMax, type Showing, sizeOf } from '../bytes.ts'
 import { Contents } from '../contents.ts'
 import { invalid } from '../problem.ts'
+import type { Gap } from '../schemas/common.ts'
+import { openTransaction } from '../schemas/endpoint.ts'
 import type { SearchResult } from '../schemas/messages.ts'
 import { localStart, logEnd, logStart, offsetsAt } from '../survey/partitions.ts'
 import { explainDenial } from '../survey/rights.ts'
@@ -32,12 +34,15 @@ export interface SearchQuery extends FilterQuery, Partial<Showing> {
   readonly isolation: Isolation
   /** The position in each partition at which to continue an earlier search. It overrides `from`. */
   readonly cursor?: string | Positions | undefined
+  /** Whether what an open transaction hides is a gap. It is none for a reader that goes on when the transaction ends. */
+  readonly reportsHidden?: boolean
 }
 
 export type Page = Omit<SearchResult, 'items'> & { readonly items: readonly Found[] }
 
 /** `contendedMs` applies while other requests wait for the memory that a search holds. */
 const budget = { ms: 5000, contendedMs: 1000, bytes: 256 * 2 ** 20, heldBytes: 16 * 2 ** 20 }
+const placesShownMax = 5
 const unreadable = 'the leader cannot read the archive or its disk; see its log for the cause'
 
 export class Search {
@@ -51,6 +56,8 @@ export class Search {
   #hasUnread = false
   /** How many offsets from the cursor on were deleted before the search continued. */
   deletedOffsets = 0
+  /** Says where open transactions end the range, if any do. */
+  hidden: Gap[] = []
 
   /** Starts a search and fixes the offset range of each partition. Messages that arrive later are not searched. */
   static async open (
@@ -89,7 +96,7 @@ export class Search {
     }
   }
 
-  async #findRanges ({ partition: chosen, from, since, cursor }: SearchQuery): Promise<void> {
+  async #findRanges ({ partition: chosen, from, since, cursor, reportsHidden }: SearchQuery): Promise<void> {
     const { topic } = this
     const { isBackwards } = this.#context
     const positions = typeof cursor === 'string' ? parseCursor(topic, cursor) : cursor
@@ -97,6 +104,11 @@ export class Search {
     const part = [{ ...topic, partitions: indexes.map(index => topic.partitions[index]!) }]
     const at = async (timestamp: number | undefined) =>
       timestamp === undefined ? undefined : await offsetsAt(this.#survey, part, timestamp, this.#isolation)
+    // These are read before the stable ends, so that only an open transaction can leave one of those below them.
+    const written = reportsHidden && this.#isolation === 'read-committed'
+      ? await offsetsAt(this.#survey, part, logEnd)
+      : undefined
+    const places: string[] = []
     // Read the end offsets first. If no message is as new as `since`, the search starts at the end offset, and an end
     // that was read later would skip the messages that arrived in between.
     const ends = await at(logEnd)
@@ -124,12 +136,19 @@ export class Search {
       // Resume at the offset saved in the paging cursor. The cursor has no offset for a partition that is new or was
       // unreachable, so such a partition starts where the query says.
       const begin = position ?? given
+      const wantsEnd = !isBackwards || (position === undefined && (from === 'latest' || (given ?? Infinity) > last))
+      if (wantsEnd && last < (written?.get(topic.name, index) ?? 0)) places.push(`offset ${last} of partition ${index}`)
       this.#scans.push(
         isBackwards
           ? new PartitionScan(this.#context, index, start, Math.min(last, begin ?? last))
           : new PartitionScan(this.#context, index, Math.max(start, begin ?? 0), last)
       )
     }
+    if (places.length === 0) return
+    const more = places.length > placesShownMax ? `, and in ${places.length - placesShownMax} more` : ''
+    const detail = `the search ends at an open transaction, at ${places.slice(0, placesShownMax).join(', ')}${more}; ` +
+      'to search the later messages too, include open transactions (isolation=read-uncommitted)'
+    this.hidden = [{ code: openTransaction, detail }]
   }
 
   /** The offset at which the search continues in each partition. */
@@ -198,7 +217,9 @@ export class Search {
       incomplete: [
         ...this.#survey.gaps,
         ...this.#context.unjudged.gaps,
-        ...this.#context.filters.flatMap(({ key }) => misfitGaps(key?.misfit))
+        ...this.#context.filters.flatMap(({ key }) => misfitGaps(key?.misfit)),
+        // Going forwards, the transaction may end before a later page gets there.
+        ...this.#context.isBackwards || remaining === 0 ? this.hidden : []
       ]
     }
   }

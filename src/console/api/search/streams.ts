@@ -12,7 +12,7 @@ import { Contents } from '../contents.ts'
 import { Output } from '../output.ts'
 import { problemOf, Refusal } from '../problem.ts'
 import type { Gap } from '../schemas/common.ts'
-import { heartbeatMs } from '../schemas/endpoint.ts'
+import { heartbeatMs, openTransaction } from '../schemas/endpoint.ts'
 import type { ExportSummary } from '../schemas/messages.ts'
 import { requirePartitions } from '../survey/survey.ts'
 import { arrivals } from './arrivals.ts'
@@ -167,6 +167,8 @@ async function* tailEvents (
   }
 }
 
+/** These gaps fail no export. A busy transactional producer has a transaction open nearly all the time. */
+const tolerated = [misfitKey, openTransaction]
 const skippable = [undecoded, 'MESSAGE_TOO_LARGE']
 
 type ExportQuery = SearchQuery & Showing & {
@@ -179,7 +181,7 @@ type ExportQuery = SearchQuery & Showing & {
 export async function download (context: RouteContext, topic: string, query: ExportQuery): Promise<Response> {
   const { format, limit = Infinity } = query
   const contents = new Contents(context, topic, query, exportWaitMs)
-  const search = await Search.open(context, topic, query, contents)
+  const search = await Search.open(context, topic, { ...query, reportsHidden: true }, contents)
   const hasRegistry = context.registry !== undefined && contents.decodes
   const skips = query.undecoded === 'skip'
   const nextPage = async (left: number, waitMs?: number) => {
@@ -193,7 +195,7 @@ export async function download (context: RouteContext, topic: string, query: Exp
     }
     const { items: { length }, done, incomplete } = await search.page(Math.min(left, 1000), write, waitMs)
     messageMemory.keep(context, output.bytes + search.heldBytes)
-    const gap = incomplete.find(({ code }) => code !== misfitKey && !(skips && skippable.includes(code)))
+    const gap = incomplete.find(({ code }) => !tolerated.includes(code) && !(skips && skippable.includes(code)))
     if (gap === undefined) return { output, length, done, left: done ? 0 : left - length, incomplete }
     const advice = skippable.includes(gap.code) ? '; undecoded=skip leaves them out' : ''
     throw new Refusal(503, gap.code, `the export would be incomplete: ${gap.detail}${advice}`)
@@ -221,7 +223,7 @@ export async function download (context: RouteContext, topic: string, query: Exp
   const response = attachment(streamOf(chunks()), type, `${topic}.${format}`)
   const maySkipLater = skips && firstPage.left > 0 &&
     (decodesFor(filtersOf(query), contents) || Boolean(query.json?.length))
-  const gap = firstPage.incomplete[0]?.code ?? (maySkipLater ? 'UNKNOWN' : undefined)
+  const gap = (firstPage.incomplete[0] ?? search.hidden[0])?.code ?? (maySkipLater ? 'UNKNOWN' : undefined)
   if (gap !== undefined) response.headers.set('ringmq-incomplete', gap)
   const skipped = firstPage.incomplete[0]?.messages
   if (skipped !== undefined) response.headers.set('ringmq-skipped', `${skipped}${maySkipLater ? '+' : ''}`)

@@ -103,17 +103,24 @@ async function measureAge (survey: Survey, topic: TopicInfo, lag: Lag): Promise<
 
 interface LagTotals extends Pick<Lag, 'lag' | 'unread' | 'lagSeconds'> {
   readonly isLagPartial: boolean
+  readonly isAgeEstimated?: true
 }
 
-/** Adds up the lags of one group. */
-export function lagTotals (lags: readonly Lag[], logs: Logs): LagTotals {
+/**
+ * Adds up the lags of one group.
+ * @param estimate  the brokers' figure for the age, which stands in if no message was read
+ */
+export function lagTotals (lags: readonly Lag[], logs: Logs, estimate: number | null = null): LagTotals {
   const lag = total(lags.map(({ lag }) => lag))
   // The ages in other partitions would understate the lag of a group that reads the archive.
   const aged = lags.some(({ isArchived }) => isArchived) ? [] : lags
+  const measured = lag === 0 ? 0 : largest(aged.map(({ lag, lagSeconds }) => lag === 0 ? null : lagSeconds))
+  const lacksAges = measured === null || lags.some(({ lag, lagSeconds }) => lag !== null && lagSeconds === null)
   return {
     lag,
     ...lags[0]?.unread !== undefined && { unread: sumOfCounts(lags.map(({ unread }) => unread)) },
-    lagSeconds: lag === 0 ? 0 : largest(aged.map(({ lag, lagSeconds }) => lag === 0 ? null : lagSeconds)),
+    lagSeconds: measured ?? (estimate || null),
+    ...lacksAges && lag !== null && { isAgeEstimated: true },
     isLagPartial: Map.groupBy(lags, ({ topic }) => topic).entries().some(([topic, own]) => isPartial(topic, own, logs))
   }
 }

@@ -10,6 +10,7 @@ interface Lagging {
   readonly unread?: MessageCount | null | undefined
   readonly lagSeconds: Known
   readonly isLagPartial?: boolean
+  readonly isAgeEstimated?: boolean | undefined
 }
 
 /** Returns the warning colour for a lag. Under a minute is normal: healthy consumers trail by a few commits. */
@@ -25,6 +26,9 @@ export function Lag ({ of: { unread, isLagPartial } }: { of: Omit<Lagging, 'lagS
   </span>
 }
 
+export const lagAge = ({ lagSeconds, isAgeEstimated }: Lagging): string =>
+  `${isAgeEstimated && lagSeconds !== null ? '≥ ' : ''}${seconds(lagSeconds)}`
+
 export function lagColumns<Row extends Lagging> (): Array<Column<Row>> {
   const cell = (row: Row, text: VNode | string) =>
     <span class={lagTone(row) ? `toned ${lagTone(row)}` : ''}>{text}</span>
@@ -32,7 +36,7 @@ export function lagColumns<Row extends Lagging> (): Array<Column<Row>> {
     numberColumn<Row>('Lag', row => row.unread?.count, { width: 100, cell: row => cell(row, <Lag of={row} />) }),
     numberColumn<Row>('Behind by', row => row.lagSeconds, {
       width: 124,
-      cell: row => cell(row, seconds(row.lagSeconds))
+      cell: row => cell(row, lagAge(row))
     })
   ]
 }

@@ -39,8 +39,8 @@ export const groupPlots: readonly PlotSpec[] = [
     lines: { 'group.lag': 'Offsets' }
   },
   {
-    title: 'Seen unread for',
-    note: 'Counted from when the brokers first saw this backlog. The messages can be older.',
+    title: 'Age of the oldest unread',
+    note: 'The brokers estimate it from whole batches and their arrival. The message can be much older.',
     format: seconds,
     lines: { 'group.lagSeconds': 'Estimate' }
   },

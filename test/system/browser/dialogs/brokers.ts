@@ -136,6 +136,7 @@ export const cases: readonly Case[] = [{
   async run (t, scene) {
     const [{ tab }, [, b, , added]] = [scene, await idsOf(scene)]
     await tab.open('/ui/brokers', 'Cancel the move of crawl 0')
+    await t.resolves(tab.page.getByText('Moves are throttled to').waitFor())
     t.match(await tab.page.locator('tr', { hasText: 'crawl' }).innerText(), /\d+ %/, 'its progress')
     await t.rejects(tab.confirm('Cancel move'), /stop the drain first/)
     await adminOf(scene).drain(added!, false)

@@ -86,7 +86,7 @@ export const cases: readonly Case[] = [{
     await tab.page.getByLabel('Select all listed jobs').check()
     await tab.control('Delete 3 jobs').click()
     await kick(scene, ...ids.slice(1))
-    t.match(await tab.confirmChanged('Delete'), 'Delete 1 job')
+    t.match(await tab.confirmChanged('Delete'), new RegExp(`Delete 1 job.*Left out\\D*${ids[1]}, ${ids[2]}`, 's'))
     t.same(await statesOf(scene, ...ids), ['buried', 'ready', 'ready'])
     await tab.confirm('Delete')
     t.same(await statesOf(scene, ...ids), ['unknown', 'ready', 'ready'])

@@ -1,7 +1,8 @@
 /** The recent entries of the audit log. */
 import type { VNode } from 'preact'
 import type { AuditEntry } from '../../../api/schemas/clients.ts'
-import { Badge, Card, Empty, Segments } from '../../components/basics.tsx'
+import { Badge, Card, Empty, Facts, Segments } from '../../components/basics.tsx'
+import { Dialog, openDialog } from '../../components/dialog.tsx'
 import { Loaded } from '../../components/page.tsx'
 import { Filter, Table } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
@@ -39,7 +40,7 @@ export function Audit (): VNode {
               </Empty>
             }
             columns={[
-              { title: 'Time', width: 176, isMinor: true, cell: entry => dateTime(entry.time) },
+              { title: 'Time', width: 176, wraps: true, cell: entry => dateTime(entry.time) },
               {
                 title: 'Outcome',
                 width: 116,
@@ -53,13 +54,30 @@ export function Audit (): VNode {
                     {outcome ?? event}
                   </Badge>
               },
-              { title: 'Principal', width: 160, cell: entry => entry.principal },
+              { title: 'Principal', width: 160, isMinor: true, cell: entry => entry.principal },
               { title: 'From', width: 120, isMinor: true, cell: entry => entry.host },
-              { title: 'Event', cell: describe }
+              {
+                title: 'Event',
+                cell: entry =>
+                  <button type='button' class='plain' onClick={() => openDialog(<Entry entry={entry} />)}>
+                    <span class='wrapped'>{describe(entry)}</span>
+                  </button>
+              }
             ]} />
         </>}
     </Loaded>
   </Card>
+}
+
+/** A row cuts a long event, and on a phone it lacks some columns. */
+function Entry ({ entry }: { entry: AuditEntry }): VNode {
+  const { time, outcome, event, principal, host } = entry
+  return <Dialog title='Audit entry'>
+    <div class='body'>
+      <Facts facts={{ Time: dateTime(time), Outcome: outcome ?? event, Principal: principal, From: host }} />
+      <Facts facts={{ Event: describe(entry) }} />
+    </div>
+  </Dialog>
 }
 
 const coverageOf = ({ broker, sinceMs }: { broker: number, sinceMs: number | null }): string =>

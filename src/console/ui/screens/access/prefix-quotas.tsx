@@ -1,5 +1,6 @@
 /** The quotas for names, each with its use. */
 import type { VNode } from 'preact'
+import { nearLimitRatio } from '../../../../protocol/domain/alert.ts'
 import type { PrefixQuota } from '../../../api/schemas/access.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty } from '../../components/basics.tsx'
@@ -59,7 +60,7 @@ function Use ({ quota }: { quota: PrefixQuota }): VNode {
   return <div class='badges'>
     {limits.filter(({ kind }) => kind in quota.limits).map(({ kind, title }) => {
       const [used, limit] = [quota.used[kind] ?? NaN, quota.limits[kind]!]
-      return <Badge key={kind} tone={used >= limit ? 'bad' : undefined}>
+      return <Badge key={kind} tone={used >= limit ? 'bad' : used / limit > nearLimitRatio ? 'warning' : undefined}>
         {title}: {count(quota.used[kind])} of {count(limit)}
       </Badge>
     })}

@@ -74,6 +74,7 @@ export function BrokerActions ({ broker: { id, state, replicas } }: { broker: Br
       })}
     done={movesText}>
     <p>All replicas move to other brokers, so that this one can be removed. Clients keep working meanwhile.</p>
+    <p>The preview is an estimate. The controller plans the moves as it goes, and may choose other brokers.</p>
   </Action>
   const undrain = <Action
     title={`Stop draining broker ${id}`}

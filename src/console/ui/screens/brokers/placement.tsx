@@ -21,8 +21,14 @@ export function Placement (): VNode | null {
         tone='info'
         title='A rebalance is running.'
         action={<Opener dialog={<CancelRebalance opened={rebalance} />}>Cancel rebalance</Opener>}>
-        It has {count(rebalance.left)} of {plural(rebalance.total, 'move')} left
-        {rebalance.bytesPerSecond > 0 && `, at up to ${bytes(rebalance.bytesPerSecond)} per second`}.
+        It has {count(rebalance.left)} of {plural(rebalance.total, 'move')} left.
+      </Notice>}
+    {rebalance !== null && rebalance.bytesPerSecond > 0 &&
+      <Notice
+        tone='info'
+        title={`Moves are throttled to ${bytes(rebalance.bytesPerSecond)} per second.`}
+        action={<Opener dialog={<Rebalance />}>Change throttle</Opener>}>
+        A rebalance has set this limit. It also slows drains, and lasts until all moves have ended.
       </Notice>}
     {data.waitingMoves?.map(({ cause, count, text }) =>
       <Notice key={text} tone={cause === 'place' ? 'info' : 'warning'} title={`${plural(count, 'move')} waiting.`}>

@@ -4,14 +4,14 @@ import type { GroupDetails } from '../../../api/schemas/groups.ts'
 import { Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Notice, Stat, Stats, Time } from '../../components/basics.tsx'
 import { History } from '../../components/history.tsx'
-import { Lag, lagColumns, lagTone } from '../../components/lag.tsx'
+import { Lag, lagAge, lagColumns, lagTone } from '../../components/lag.tsx'
 import { Findings, Loaded, Page, Tabs } from '../../components/page.tsx'
 import { Settings } from '../../components/settings.tsx'
 import { actionsColumn, Filter, numberColumn, Table } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
-import { count, plural, rate, seconds } from '../../text/format.ts'
+import { count, plural, rate } from '../../text/format.ts'
 import { groupPlots } from '../plots.ts'
 import { BlockedKeys } from './blocked-keys.tsx'
 import { DeleteGroup, EditSetting, ResetOffsets } from './group-actions.tsx'
@@ -57,8 +57,11 @@ export function Group ({ name, tab = 'progress' }: { name: string, tab: string |
               tone={lagTone(group)}>
               <Lag of={group} />
             </Stat>
-            <Stat label='Behind by' note='age of the oldest unread' tone={lagTone(group)}>
-              {seconds(group.lagSeconds)}
+            <Stat
+              label='Behind by'
+              note={group.isAgeEstimated ? 'at least; it may be far more' : 'age of the oldest unread'}
+              tone={lagTone(group)}>
+              {lagAge(group)}
             </Stat>
             {group.failures.retries > 0 &&
               <Stat label='Retries' note='waiting for another attempt' tone='bad'>

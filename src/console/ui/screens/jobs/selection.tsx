@@ -15,6 +15,8 @@ import { isInFlow } from './job-actions.tsx'
 export type JobList = Call<{ readonly items: readonly Job[] }>
 
 const idsShownMax = 50
+const idsText = (ids: readonly number[]): string =>
+  ids.slice(0, idsShownMax).join(', ') + (ids.length > idsShownMax ? ', …' : '')
 
 /** An action with a `state` applies only to the selected jobs in that state. */
 const changes = [
@@ -84,6 +86,7 @@ function ChangeJobs (
     return unchanged.length > 0 ? unchanged : undefined
   })
   const ids = jobs.map(({ id }) => id)
+  const changed = opened.filter(job => !jobs.includes(job)).map(({ id }) => id)
   const isDelete = action === 'delete'
   return <Action
     title={`${verb} ${plural(jobs.length, 'job')}`}
@@ -100,7 +103,8 @@ function ChangeJobs (
         ? 'No worker will get a deleted job. This cannot be undone.'
         : 'Each job runs as soon as a worker is free.'}
     </p>
-    <Facts facts={{ Jobs: ids.slice(0, idsShownMax).join(', ') + (ids.length > idsShownMax ? ', …' : '') }} />
+    <Facts facts={{ Jobs: idsText(ids) }} />
+    {changed.length > 0 && <Facts facts={{ 'Left out, because changed or gone': idsText(changed) }} />}
     {isDelete && jobs.some(isInFlow) && <Notice tone='warning' title='A selected job is part of a flow.'>
       Its unfinished descendants are cancelled too, and so is the rest of a flow that needs it.
     </Notice>}

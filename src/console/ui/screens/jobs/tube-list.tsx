@@ -49,7 +49,7 @@ export function TubeList (): VNode {
           numberColumn('Reserved', tube => tube.reserved, { width: 92, isMinor: true }),
           numberColumn('Delayed', tube => tube.delayed, { width: 92, isMinor: true }),
           failedColumn,
-          numberColumn('Longest wait', tube => tube.oldestReadyMs, { width: 112, format: duration, isMinor: true }),
+          numberColumn('Longest wait', tube => tube.oldestReadyMs, { width: 112, format: leastWait, isMinor: true }),
           numberColumn('Idle workers', tube => tube.waiting, { isMinor: true }),
           numberColumn('Put', tube => tube.inRate, { width: 84, format: rate, isMinor: true }),
           numberColumn('Finished', tube => tube.outRate, { width: 96, format: rate, isMinor: true })
@@ -57,6 +57,9 @@ export function TubeList (): VNode {
     </Card>
   </Page>
 }
+
+/** A new leader counts the wait from its election. */
+const leastWait = (ms: Known): string => `${ms ? '≥ ' : ''}${duration(ms)}`
 
 /** The number links to a list of the jobs. */
 const failedColumn: Column<Tube> = numberColumn('Failed', tube => tube.failed, {

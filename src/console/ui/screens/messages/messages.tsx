@@ -17,7 +17,7 @@ import { actionsDone, isSelecting } from '../../state/polling.ts'
 import { useStore } from '../../state/store.ts'
 import { bytes, count, dateTime, plural } from '../../text/format.ts'
 import { Export } from './export.tsx'
-import { unjudgedIn } from './gaps.ts'
+import { isHidden, unjudgedIn } from './gaps.ts'
 import { MessageDrawer } from './message.tsx'
 import { messagesMax, pageMessages, useSearch } from './search.ts'
 import { filtersOf, rangeOf } from './selection.ts'
@@ -105,6 +105,7 @@ function Found ({ topic: { name, offsets: stored }, submits }: { topic: TopicDet
   const [progress, search] = useSearch(call, `${submits} ${useStore(actionsDone)} ${stored === 0}`)
   const { messages, scanned, remaining, isRunning, isDone, problem } = progress
   const unjudged = unjudgedIn(progress.gaps)
+  const endsEarly = progress.gaps.some(isHidden)
   const empty = stored === 0
     ? <Empty
       icon='topics'
@@ -124,8 +125,9 @@ function Found ({ topic: { name, offsets: stored }, submits }: { topic: TopicDet
       <span role='status'>
         {isRunning ? 'Searching… ' : ''}
         {plural(messages.length, 'message')} found in {isDone && unjudged === 0
-          ? `all ${count(scanned)}`
-          : `${count(scanned - unjudged)} of ${count(scanned + remaining)}`} offsets.
+          ? `${endsEarly ? '' : 'all '}${count(scanned)}`
+          : `${count(scanned - unjudged)} of ${count(scanned + remaining)}`} offsets
+        {endsEarly && ', up to an open transaction'}.
         {messages.length >= messagesMax && ' Narrow the search, or export, to see more.'}
       </span>
       {isRunning && <Button onClick={() => search.stop()}>Stop</Button>}

@@ -4,14 +4,14 @@ import type { TopicDetails } from '../../../api/schemas/topics.ts'
 import { Opener } from '../../components/action.tsx'
 import { Card, Empty, Notice, Stat, Stats } from '../../components/basics.tsx'
 import { History } from '../../components/history.tsx'
-import { Lag, lagColumns, lagTone } from '../../components/lag.tsx'
+import { Lag, lagAge, lagColumns, lagTone } from '../../components/lag.tsx'
 import { accuracyNote, Count } from '../../components/message-count.tsx'
 import { Loaded, Page, Tabs } from '../../components/page.tsx'
 import { Settings } from '../../components/settings.tsx'
 import { Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
-import { bytes, count, rate, seconds } from '../../text/format.ts'
+import { bytes, count, rate } from '../../text/format.ts'
 import { Acls } from '../access/acls.tsx'
 import { DelayedMessages } from '../delayed.tsx'
 import { Messages } from '../messages/messages.tsx'
@@ -60,7 +60,7 @@ export function Topic ({ name, tab = 'messages' }: { name: string, tab: string |
             <Stat label='Largest lag' note={accuracyNote(topic.unread)} tone={lagTone(topic)}>
               <Lag of={topic} />
             </Stat>
-            <Stat label='Behind by' tone={lagTone(topic)}>{seconds(topic.lagSeconds)}</Stat>
+            <Stat label='Behind by' tone={lagTone(topic)}>{lagAge(topic)}</Stat>
           </Stats>
           <Tabs tabs={tabs} current={tab} hrefOf={tab => link('topics', name, tab)} />
           {tab === 'messages' && <Messages topic={topic} />}
