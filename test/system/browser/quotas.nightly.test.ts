@@ -26,14 +26,11 @@ t.test("a phone shows a quota's whole use, and a whole entry of the audit log", 
   await page.goto('/ui/access/prefix-quotas')
   const badge = page.locator('.wrapped', { has: page.locator('.warning', { hasText: '18 of 20' }) })
   t.ok(await badge.evaluate(one => one.scrollWidth <= one.clientWidth), 'it is coloured, and not cut')
-  await page.screenshot({ path: '/tmp/op-q.png' })
 
   const detail = 'set retention.ms=604800000, cleanup.policy=compact, min.insync.replicas=2'
   await serve('audit', { time: Date.now(), event: 'change', outcome: 'done', principal: 'User:ops', detail })
   await page.goto('/ui/access/audit')
   await page.getByRole('columnheader', { name: 'Time' }).waitFor()
-  await page.screenshot({ path: '/tmp/op-a.png' })
   await page.getByRole('button', { name: detail }).tap()
   t.match(await page.getByRole('dialog').innerText(), new RegExp(`User:ops.*${detail}`, 's'))
-  await page.screenshot({ path: '/tmp/op-d.png' })
 })
