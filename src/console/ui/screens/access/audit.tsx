@@ -75,7 +75,7 @@ function Entry ({ entry }: { entry: AuditEntry }): VNode {
   return <Dialog title='Audit entry'>
     <div class='body'>
       <Facts facts={{ Time: dateTime(time), Outcome: outcome ?? event, Principal: principal, From: host }} />
-      <Facts facts={{ Event: describe(entry) }} />
+      <p>{describe(entry)}</p>
     </div>
   </Dialog>
 }
