@@ -110,13 +110,10 @@ function sumAsText (partitions: readonly PartitionLag[], omitted: number): strin
   }`
 }
 
-function retriesAsText ({ waiting, nextDue, isPartial, unreadable }: RetryInfo): string {
-  const why = unreadable === undefined ? '' : `; counting the due ones needs Read on the topic ${unreadable}`
-  if (waiting === 0) return isPartial ? `retries: unknown${why}` : 'retries: none'
+function retriesAsText ({ waiting, nextDue, isPartial }: RetryInfo): string {
+  if (waiting === 0) return isPartial ? 'retries: unknown' : 'retries: none'
   const count = `${isPartial ? 'at least ' : ''}${plural(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'}`
-  return `retries: ${count} for another attempt${
-    nextDue === null ? '' : `; next due at ${nextDue.toISOString()}`
-  }${why}`
+  return `retries: ${count} for another attempt${nextDue === null ? '' : `; next due at ${nextDue.toISOString()}`}`
 }
 
 /** Totals the partitions' known lag and counts the rest. `lagSeconds` is the maximum, or null if any is unknown. */

@@ -8,14 +8,11 @@ import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import { askEach } from '../cluster/shared-lookups.ts'
 import { idOf } from '../cluster/topic-ids.ts'
-import { mayRead } from '../cluster/topic-rights.ts'
-import { fetchBatches } from '../cluster/wire.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
-import { intactBatches } from '../reader/intact-batches.ts'
-import { messagesIn } from '../reader/topic-reader.ts'
 import { type Group, GroupAdmin, type GroupOffset } from './group-admin.ts'
 import { positionsOf } from './group-lag.ts'
+import { countAtLeader } from './message-counts.ts'
 
 /** The waiting retries of a consumer group, returned by `admin.getRetryInfo`. */
 export interface RetryInfo {
@@ -23,15 +20,12 @@ export interface RetryInfo {
   readonly waiting: number
   /** When the next message in a retry topic becomes due, or null if none waits for its time there. */
   readonly nextDue: Date | null
-  /** Whether more may wait, because a leader did not respond, or due retries could not all be read. */
+  /** Whether more may wait, because a leader did not respond, or due retries could not all be counted. */
   readonly isPartial: boolean
-  /** A retry topic on which this client lacks Read. Its due retries are missing from `waiting`. */
-  readonly unreadable?: string
 }
 
 const partitionsAtOnce = 10
-const fetchLimits = { maxWaitMs: 0, maxBytes: 1 << 20, partitionMaxBytes: 1 << 20 }
-/** Due retries must be read to be counted, because many offsets of a retry topic hold no message. */
+/** How much the leaders may read to count the due retries. */
 export const retryReadLimits = { bytesMax: 16 << 20 }
 
 /** Returns undefined for a share group, whose lag includes its retries, and if the client sees no retry topic. */
@@ -57,8 +51,7 @@ export async function readRetries (
   })
   const counted = await askEach(places, partitionsAtOnce, async place => [await count.add(place)])
   const nextDue = count.nextDueMs === Infinity ? null : new Date(count.nextDueMs)
-  const { waiting, unreadable } = count
-  return { waiting, nextDue, isPartial: counted.includes(false), ...unreadable !== undefined && { unreadable } }
+  return { waiting: count.waiting, nextDue, isPartial: counted.includes(false) }
 }
 
 interface Place {
@@ -70,7 +63,6 @@ interface Place {
 class RetryCount {
   waiting: number
   nextDueMs = Infinity
-  unreadable: string | undefined
   readonly #cluster: Cluster
   readonly #silentLeaders = new Set<number>()
   #readBytes = 0
@@ -102,18 +94,12 @@ class RetryCount {
     check(totals.errorCode)
     this.waiting += totals.pending
     if (totals.nextDueMs >= 0) this.nextDueMs = Math.min(this.nextDueMs, totals.nextDueMs)
-    if (Math.max(start, committed) < end && !await mayRead(this.#cluster, topic.name)) {
-      this.unreadable = topic.name
-      return false
-    }
     for (let offset = Math.max(start, committed); offset < end;) {
       if (this.#readBytes >= retryReadLimits.bytesMax) return false
-      const { partitions: [fetched] } = await fetchBatches(connection, topic.name, [{ partition, offset }], fetchLimits)
-      if (fetched?.errorCode !== 0) return false
-      const { bytes, end: next } = intactBatches(fetched.records, offset)
-      if (next === offset) return false
-      this.#readBytes += bytes.length
-      this.waiting += messagesIn({ partition, offset, end, bytes }, () => {}).reduce(count => count + 1, 0)
+      const { count, next, bytesRead } = await countAtLeader(this.#cluster, { topic, partition, offset }, end)
+      if (next <= offset) return false
+      this.#readBytes += bytesRead
+      this.waiting += count
       offset = next
     }
     return true

@@ -9,6 +9,9 @@
  *
  * If only the archive has `datedOffset`, the response has that offset, and the latest timestamp that its message can
  * have according to the archive's index, or -1. Otherwise the field is ignored.
+ *
+ * With `countsFrom`, the leader counts the committed messages up to `countsTo`, for a client that may not read them. Its
+ * effort is bounded, so the response's offset tells how far it has come. `messages` is -1 if it cannot count.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int8, int16, int32, int64, saturatedInt64, string } from '../schema.ts'
@@ -27,7 +30,9 @@ export const listOffsets = defineApi({
         index: int32(),
         currentLeaderEpoch: int32().since(4).or(-1),
         timestamp: saturatedInt64(),
-        datedOffset: int64().since(6).or(-1).tagged(10000)
+        datedOffset: int64().since(6).or(-1).tagged(10000),
+        countsFrom: int64().since(6).or(-1).tagged(10001),
+        countsTo: int64().since(6).or(-1).tagged(10002)
       })
     }),
     timeoutMs: int32().since(10).or(0),
@@ -43,7 +48,9 @@ export const listOffsets = defineApi({
         errorCode: int16(),
         timestamp: saturatedInt64().or(-1),
         offset: int64().or(-1),
-        leaderEpoch: int32().since(4).or(-1)
+        leaderEpoch: int32().since(4).or(-1),
+        messages: int64().since(6).or(-1).tagged(10000),
+        bytesRead: int32().since(6).or(0).tagged(10001)
       })
     })
   }

@@ -7,7 +7,7 @@ import { noneAborted } from './aborted-range.ts'
 import type { Appender } from './writing/appender.ts'
 import type { LeaderEpoch } from './leader-epochs.ts'
 import type { LogFiles } from './log-files.ts'
-import { findFirstMessage, type FirstMessage } from './reading/first-message.ts'
+import { type Visit, type Walked, walkHeaders } from './reading/batch-headers.ts'
 import { planRead, type ReadPlan } from './reading/read-plan.ts'
 import type { SeenSpans } from './reading/seen-spans.ts'
 import type { RecentSpans } from './recent-spans.ts'
@@ -185,13 +185,13 @@ export abstract class ReadableLog {
     return { ...plan, terms: [...this.terms] }
   }
 
-  /** Looks for the first message in `[from, end)`. After a bounded effort, it tells how far it has come. */
-  async firstMessage (from: number, end: Offset): Promise<FirstMessage> {
+  /** Visits the batches with messages in `[from, end)`. After a bounded effort, it tells how far it has come. */
+  async walkHeaders (from: number, end: Offset, visit: Visit): Promise<Walked> {
     const offset = this.skipHidden(Math.max(from, this.logStartOffset))
-    if (offset >= end) return { offset: Math.max(from, end), timestamp: -1 }
+    if (offset >= end) return { offset: Math.max(from, end), bytesRead: 0 }
     this.files.deferred?.flushForRead()
     const segment = this.segments.findLast(({ base }) => base <= offset)!
-    return await findFirstMessage(this.files.disk, this.directory, segment, { offset, end })
+    return await walkHeaders(this.files.disk, this.directory, segment, { offset, end }, visit)
   }
 
   /**

@@ -1,5 +1,7 @@
 /** The routes of /api/v1 on three brokers with security on: rights, moves, and a broker that is down. */
 import t from 'tap'
+import { aclsOfRole } from '../../../src/cli/acl/roles.ts'
+import { RingMQ } from '../../../src/client/index.ts'
 import { openSecuredCluster, securityFolder } from '../../security/kit.ts'
 import { until } from '../../support/until.ts'
 import { open } from '../http-kit.ts'
@@ -77,6 +79,33 @@ t.test('a user gets what the ACLs allow, and learns which right is missing', asy
   t.equal((await api('DELETE /acls')).status, 400)
   t.match(await ok('DELETE /acls?principal=User:a/b'), { acls: [right] })
   await ok('DELETE /users/a%2Fb')
+})
+
+const password = 'a long password'
+const denialsOf = async (user: string): Promise<unknown[]> =>
+  (await ok('GET /audit?event=access')).items.filter((one: object) => JSON.stringify(one).includes(`User:${user}`))
+
+t.test('the role monitor counts due retries, but not aborted ones, and causes no denial', async t => {
+  const [topic, due] = ['mail.billing.retry', 3]
+  await using client = new RingMQ({ brokers: address, ...folder.login() })
+  for (const name of ['mail', topic]) await client.admin().createTopic({ name, partitions: 1 })
+  await client.admin().setUser('watcher', { password })
+  await client.admin().createAcls(aclsOfRole('monitor', { principal: 'User:watcher' }))
+  const [producer, message] = [client.producer(), { topic, value: 'v' }]
+  await producer.transaction(tx => Promise.all(Array.from({ length: 1 + due }, () => tx.send(message))))
+  const aborted = producer.transaction(tx => tx.send(message).then(() => Promise.reject(new Error('abort'))))
+  await t.rejects(aborted, /^abort$/)
+  await producer.send({ ...message, delay: '1h' })
+  const offsets = [{ topic: 'mail', partition: 0, offset: 0 }, { topic, partition: 0, offset: 1 }]
+  await ok('PUT /groups/billing/offsets', { offsets })
+
+  await using watcher = new RingMQ({ brokers: address, ...folder.login('watcher', password) })
+  await until(async () => (await watcher.admin().getRetryInfo('billing'))?.isPartial === false)
+  t.has(await watcher.admin().getRetryInfo('billing'), { waiting: due + 1 })
+  const user = apiOf(address, { ca: folder.ca, auth: `watcher:${password}` })
+  await until(async () => (await user('GET /groups/billing?count=true')).json.failures?.retries === due + 1)
+  t.same(await denialsOf('watcher'), [])
+  for (const path of ['groups/billing', `topics/${topic}`, 'topics/mail', 'users/watcher']) await ok(`DELETE /${path}`)
 })
 
 t.test('cancelling a job needs Delete on its tube', async t => {

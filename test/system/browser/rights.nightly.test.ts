@@ -94,15 +94,6 @@ t.test('users with few rights', { ...needsChromium, timeout: 600_000 }, async t 
       t.match(texts[path], /You may not see this.*lack Read on/s, path)
       t.notMatch(texts[path], /No schedules yet|Nothing to decide|No dead letters/, path)
     }
-    await using asWatcher = new RingMQ({ brokers: address, ...folder.login('watcher', password) })
-    const retrying = client.retryingConsumer({ ...group, retries: 100, backOff: '2s', onError () {} })
-    retrying.forEach(() => Promise.reject(new Error('down'))).catch(() => {})
-    await until(async () => (await admin.getRetryInfo('shop-billing'))?.nextDue != null)
-    await retrying.close()
-    await until(async () => (await admin.getRetryInfo('shop-billing'))?.nextDue === null)
-    t.match(await asWatcher.admin().getRetryInfo('shop-billing'), { isPartial: true, unreadable: /^shop-orders\./ })
-    await watcher.visit('/ui/groups/shop-billing')
-    t.match(await watcher.page.getByRole('main').innerText(), 'needed to see exact counts of retries')
     t.same(await denials(), [])
   })
 

@@ -1,8 +1,8 @@
 /** Serves a replica's reads: it locates records, the offset for a timestamp, and where a leader's term ended. */
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Offset, Term } from '../../../base/ids.ts'
-import { abortedRangesMax } from '../../../storage/log/aborted-range.ts'
-import type { FirstMessage } from '../../../storage/log/reading/first-message.ts'
+import { abortedRangesMax, noneAborted } from '../../../storage/log/aborted-range.ts'
+import { countMessages, findFirstMessage, type FirstMessage } from '../../../storage/log/reading/batch-headers.ts'
 import { planFiller, type ReadPlan } from '../../../storage/log/reading/read-plan.ts'
 import type { TimestampPlan } from '../../../storage/log/reading/timestamp-search.ts'
 import type { Message, Outbox } from '../../../runtime/actor.ts'
@@ -21,10 +21,10 @@ import {
 } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 
-/** The most searches for a first message that run at once, so that they cannot pile up while the disk hangs. */
-const firstSearchesMax = 32
+/** The most walks through batch headers that run at once, so that they cannot pile up while the disk hangs. */
+const walksMax = 32
 
-/** The result of a tiered partition's search by time, or of any partition's search for a first message. */
+/** The result of a tiered partition's search by time, or of any partition's walk through batch headers. */
 export interface ArchiveSearched extends Message, SearchResult {
   readonly kind: 'archive-searched'
   readonly request: ListOffset
@@ -36,7 +36,7 @@ export class Reads {
   readonly #replica: Replica
   readonly #state: PartitionState
   readonly #offsets: ClientOffsets
-  #firstSearches = 0
+  #walks = 0
 
   constructor (replica: Replica, state: PartitionState, offsets: ClientOffsets) {
     this.#replica = replica
@@ -308,7 +308,8 @@ export class Reads {
     if (!(established || mayBeStale) || isInDoubt) return respond(ErrorCode.OFFSET_NOT_AVAILABLE, -1)
     const logEnd = committedOnly === true ? offsets.stableEnd(highWatermark) : highWatermark
     const end = visibleOnly === true ? offsets.visibleEnd(logEnd) : offsets.reportedEnd(logEnd)
-    const { firstFrom } = request
+    const { firstFrom, countsFrom = -1, countsTo = -1 } = request
+    if (countsFrom >= 0) return search(() => this.#count(countsFrom, countsTo))
     if (firstFrom !== undefined) return search(() => this.#findFirst(firstFrom))
     if (timestamp === offsetQuery.latest) return respond(ErrorCode.NONE, end)
     const wanted = timestamp === offsetQuery.maxTimestamp ? Infinity : timestamp
@@ -330,11 +331,30 @@ export class Reads {
     if (extent !== undefined) {
       return resultOf({ offset, timestamp: Math.floor(Math.min(extent.maxTimestamp, extent.newestMs)) })
     }
+    const end = this.readableEnd
+    return await this.#walk(() => findFirstMessage(visit => log.walkHeaders(offset, end, visit)).then(resultOf))
+  }
+
+  /** Counts nothing in the archive, nor in a compacted log, whose headers do not tell where a batch has gaps. */
+  async #count (from: number, to: number): Promise<SearchResult> {
+    const { log } = this.#replica
+    const offset = Math.max(from, this.logStart)
+    if (log.config.isCompacted || offset < log.visibleStart) return { errorCode: ErrorCode.NONE }
+    const wanted = { ranges: noneAborted, end: Math.min(to, this.#offsets.stableEnd(this.readableEnd)) }
+    const { ranges, end } = this.#state.transactions?.abortedIn(offset, wanted.end, abortedRangesMax) ?? wanted
+    return await this.#walk(async () => {
+      const counted = await countMessages(visit => log.walkHeaders(offset, end as Offset, visit), end, ranges)
+      const place = { offset: counted.offset as Offset, timestamp: -1, leaderEpoch: 0 as Term }
+      return { errorCode: ErrorCode.NONE, found: { ...counted, ...place } }
+    })
+  }
+
+  async #walk (run: () => Promise<SearchResult>): Promise<SearchResult> {
     const failure = { errorCode: ErrorCode.OFFSET_NOT_AVAILABLE }
-    if (this.#firstSearches >= firstSearchesMax) return failure
-    this.#firstSearches++
-    const result = await log.firstMessage(offset, this.readableEnd).then(resultOf, () => failure)
-    this.#firstSearches--
+    if (this.#walks >= walksMax) return failure
+    this.#walks++
+    const result = await run().catch(() => failure)
+    this.#walks--
     return result
   }
 

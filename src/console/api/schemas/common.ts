@@ -66,7 +66,7 @@ const counted = v.object({
   accuracy: doc(
     v.picklist(['exact', 'estimate', 'at-most']),
     'An `estimate` comes from samples or an earlier count, or includes open transactions. With `at-most`, offsets ' +
-      'were counted, because the caller lacks Read on the topic, or the messages are archived or not read yet.'
+      'were counted, because the messages are archived or not read yet, or the caller lacks Read on a compacted topic.'
   )
 })
 export type MessageCount = v.InferOutput<typeof counted>

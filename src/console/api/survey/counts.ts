@@ -1,12 +1,13 @@
 /**
  * Counts the messages in ranges of offsets. Transaction markers, aborted and compacted messages and the broker's own
  * entries take offsets too, and no broker keeps a count. So this reads batches with the caller's rights, and adds up
- * the counts in their headers. Of a large range it reads only samples. It never reads the archive, because an open page
- * would then download it again and again.
+ * the counts in their headers. For a caller without Read, the leader does that. Of a large range it reads only samples.
+ * It never reads the archive, because an open page would then download it again and again.
  */
 import { systemClock } from '../../../base/clock.ts'
 import { BoundedMap } from '../../../base/collections/bounded.ts'
 import { crc32c } from '../../../base/encoding/crc32c.ts'
+import { countAtLeader } from '../../../client/admin/message-counts.ts'
 import type { Cluster, TopicInfo } from '../../../client/cluster/cluster.ts'
 import type { Isolation } from '../../../client/cluster/isolation.ts'
 import { fetchBatches } from '../../../client/cluster/wire.ts'
@@ -82,7 +83,7 @@ export async function countMessages (survey: Survey, ranges: readonly Range[]): 
       const counter = new Counter(cluster, range)
       const result = await survey.attempt('the counts of messages', async () => {
         if (start < (localStarts.get(topic.name, partition) ?? 0)) return atMost(range)
-        return (await ownRights(survey.context)).onTopic('Read', topic.name) ? await counter.count() : atMost(range)
+        return await counter.count((await ownRights(survey.context)).onTopic('Read', topic.name))
       }, topic.partitions[partition]!.leader) ?? atMost(range)
       bytes += counter.bytes
       const atMs = systemClock.monotonicMs()
@@ -122,15 +123,16 @@ class Counter {
     this.#range = range
   }
 
-  async count (): Promise<MessageCount> {
+  async count (mayRead: boolean): Promise<MessageCount> {
+    const read = (mayRead ? this.#read : this.#ask).bind(this)
     const { start, end } = this.#range
     const { exactBytes, exactFetches, samples, sampleBytes } = countLimits
-    let { count, next } = await this.#read(start, end, exactBytes, exactFetches)
+    let { count, next } = await read(start, end, exactBytes, exactFetches)
     if (next === start) return atMost(this.#range)
     let isExact = true
     for (let left = samples; next < end; left--) {
       const partEnd = next + Math.ceil((end - next) / left)
-      const sample = await this.#read(next, partEnd, sampleBytes, 2)
+      const sample = await read(next, partEnd, sampleBytes, 2)
       // A sample of a few large messages may end just before their marker, so the density so far has a weight too.
       const density = (sample.count + weightOffsets * count / (next - start)) / (sample.next - next + weightOffsets)
       count += sample.count + density * (partEnd - sample.next)
@@ -138,6 +140,12 @@ class Counter {
       next = partEnd
     }
     return { count: Math.round(count), accuracy: isExact && end <= this.#stableEnd ? 'exact' : 'estimate' }
+  }
+
+  async #ask (offset: number, end: number) {
+    const { count, next, bytesRead } = await countAtLeader(this.#cluster, { ...this.#range, offset }, end)
+    this.bytes += bytesRead
+    return { count, next }
   }
 
   /** Counts from `start` up to `next`, which is `end` unless a limit or an error has stopped it. */

@@ -112,11 +112,6 @@ export class GroupFailures {
     const logs = await logsOf(survey, [...new Set(positions.map(({ topic }) => this.#topics.get(topic)!))])
     const lags = await lagsOf(survey, logs, positions, ageLimits.list)
     await countUnread(survey, logs, lags)
-    const retryLags = groups.flatMap(({ name }) =>
-      this.#lags.get(name)!.filter(lag => this.isRetryTopic(name, lag.topic))
-    )
-    const due = [...lags, ...retryLags].filter(({ lag }) => lag !== null && lag > 0)
-    await survey.allowed('Read', due, ({ topic }) => topic, 'exact counts of retries')
     for (const { group, unread } of lags) {
       // A count of offsets would include the retries that are not due yet.
       if (unread?.accuracy === 'at-most') continue

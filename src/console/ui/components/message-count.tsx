@@ -9,7 +9,7 @@ type Counted = MessageCount | null | undefined
 const reasons = {
   exact: undefined,
   estimate: 'An estimate from samples, or with messages of open transactions',
-  'at-most': 'An upper bound: some offsets may hold no message. Counting needs Read on the topic, and skips archives.'
+  'at-most': 'An upper bound: some offsets may hold no message. Archives are skipped, and compacted topics need Read.'
 }
 
 export const accuracyNote = (counted: Counted): string | undefined =>

@@ -31,14 +31,16 @@ export const handleListOffsets: Handler<'listOffsets'> = (
       timestamp >= 0 || exchange.version >= (firstVersion[timestamp] ?? Infinity)
         ? ErrorCode.NONE
         : ErrorCode.UNSUPPORTED_VERSION,
-    request: ({ timestamp, currentLeaderEpoch, datedOffset }) => ({
+    request: ({ timestamp, currentLeaderEpoch, datedOffset, countsFrom, countsTo }) => ({
       kind: 'list-offset',
       timestamp,
       leaderEpoch: currentLeaderEpoch,
       committedOnly: isolationLevel === 1,
       confirmsLeader,
       acceptsStale,
-      datedOffset
+      datedOffset,
+      countsFrom,
+      countsTo
     }),
     emptyResult: ({ index }) => ({
       index,
@@ -50,7 +52,7 @@ export const handleListOffsets: Handler<'listOffsets'> = (
     ofEmpty: ({ timestamp }, result) => {
       if (boundaries.includes(timestamp)) result.offset = 0
     },
-    onReply: ({ errorCode, offset, leaderEpoch, plan, timestamp = -1 }, result, done, actor) => {
+    onReply: ({ errorCode, offset, leaderEpoch, plan, timestamp = -1, messages, bytesRead }, result, done, actor) => {
       // Before version 5, clients give up on OFFSET_NOT_AVAILABLE, so they get another error on which they retry.
       result.errorCode = errorCode === ErrorCode.OFFSET_NOT_AVAILABLE && exchange.version < 5
         ? ErrorCode.LEADER_NOT_AVAILABLE
@@ -58,6 +60,7 @@ export const handleListOffsets: Handler<'listOffsets'> = (
       result.leaderEpoch = leaderEpoch
       result.offset = offset
       result.timestamp = timestamp
+      if (messages !== undefined) Object.assign(result, { messages, bytesRead })
       if (plan === null) return done()
       context.reader.findTimestamp(plan, (error, found, damagedAt) => {
         if (damagedAt !== undefined) context.gateway.tell<DamageSeen>(actor, { kind: 'damage-seen', offset: damagedAt })
