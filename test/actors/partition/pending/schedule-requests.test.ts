@@ -191,7 +191,11 @@ t.test('a client needs the right for its action, and learns only of the schedule
   await jobs.call(owned)
   t.equal(await outcomeOf(flow, [Write]), denied)
   await jobs.call(flow)
+  const { version } = await jobs.call(control('show', 'flow'))
+  t.type(version, 'string')
   const cases: Array<[object, Operation[], unknown]> = [
+    // An edit that keeps the owner needs the rights of the runs too.
+    [{ ...flow, ifVersion: version, keepsOwner: 'if-same-content' }, [Write, Alter], denied],
     [list, [], ''],
     [list, [Read], 'a/x flow/x'],
     [control('show', 'a'), [Describe], ''],
