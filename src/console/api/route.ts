@@ -5,7 +5,7 @@ import type { Endpoint, InputOf, Shape } from './schemas/endpoint.ts'
 
 type Output<E extends Endpoint> = E['response'] extends GenericSchema ? Shape<E['response']>
   : E['response'] extends readonly string[] ? Response
-  : void
+  : Response | void
 
 export type Handler<E extends Endpoint> = (
   context: RouteContext,

@@ -463,7 +463,8 @@ t.test('a flow runs within limits, and its results are read', async t => {
   await ok(`PUT /jobs/${cat.id}/progress?token=${cat.token}`, 'half')
   t.has(await ok(`GET /jobs/${cat.id}/status?wait=1ms`), { verdict: 'pending', progress: { text: 'half' } })
   t.equal((await api(`PUT /jobs/${cat.id}/result?token=${cat.token}`, 'x'.repeat(65_537))).status, 413)
-  await ok(`PUT /jobs/${cat.id}/result?token=${cat.token}`, 'small cat')
+  const finished = await api(`PUT /jobs/${cat.id}/result?token=${cat.token}`, 'small cat')
+  t.equal(finished.headers['ringmq-result'], 'stored')
 
   const dog = await reserve('resize')
   await ok(`POST /jobs/${dog.id}/bury?token=${dog.token}&error=blurred`)
@@ -581,6 +582,16 @@ t.test('a broker shows its threads, disk and settings', async t => {
   t.match((await api('GET /cluster/placement')).json, { rebalance: { left: 0 } })
   t.match((await api('POST /brokers/99/admit')).json, { status: 404 })
   t.match((await api(`POST /brokers/${id}/drain`, { dryRun: true })).json, { status: 409, detail: /no other broker/ })
+})
+
+t.test('a worker learns whether its result is stored', async t => {
+  for (const [query, keepsResult, header] of [['', false, 'dropped'], ['?keep=1h', true, 'stored']] as const) {
+    await ok(`POST /tubes/results/jobs${query}`, 'x')
+    const [job] = (await ok('POST /tubes/results/reserve')).items
+    t.equal(job.keepsResult, keepsResult)
+    const reply = await api(`PUT /jobs/${job.id}/result?token=${job.token}`, 'y')
+    t.has(reply, { status: 204, headers: { 'ringmq-result': header } })
+  }
 })
 
 t.test('the routes show the record of the library, and list jobs by state and key in pages', async t => {

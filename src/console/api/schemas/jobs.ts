@@ -489,7 +489,8 @@ export const putResult = endpoint({
   method: 'PUT',
   path: '/jobs/:id/result',
   summary: 'Finish a reserved job, with the body as its result',
-  description: 'A result has at most 64 KiB, and is stored only if the job has `keepsResult`.',
+  description: 'A result has at most 64 KiB, and is stored only if the reserved job has `keepsResult`. The ' +
+    "response's header `RingMQ-Result` is `stored` or `dropped`.",
   right: 'Read on the tube',
   params: ofJob,
   query: { token },
