@@ -45,3 +45,6 @@ export function momentInNumber (number: number): number | undefined {
 
 /** Formats a time as briefly as {@link parseIsoMoment} reads it. */
 export const momentAsText = (ms: number): string => new Date(ms).toISOString().replace(/T00:00:00\.000Z|\.000/, '')
+
+/** Whether a time that somebody has entered for the future is a mistake. One that is a little behind may mean "now". */
+export const isLongPast = (ms: number, nowMs: number): boolean => ms < nowMs - 60_000

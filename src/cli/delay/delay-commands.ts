@@ -1,5 +1,6 @@
 /** Implements `delay send`, `query`, `cancel`, `release`, `reschedule`, `list`, `stats` and `why`. */
 import { systemClock } from '../../base/clock.ts'
+import { isLongPast } from '../../base/text/moment.ts'
 import { messagePriorityMax } from '../../protocol/domain/conditions.ts'
 import { delayLevels } from '../../protocol/domain/delay-levels.ts'
 import { splitContent } from '../../client/delayed/delayed-content.ts'
@@ -138,6 +139,9 @@ export async function rescheduleDelayed (session: Session, flags: DelayFlags, id
   const atMs = at === undefined
     ? Math.round(systemClock.wallMs() + parseDelay(after!))
     : parseMoment('--at', at)
+  if (isLongPast(atMs, systemClock.wallMs())) {
+    throw usageError(`--at: ${at} is in the past; choose a later time, or --delay 0s to deliver the message now`)
+  }
   const { producer } = await open(session)
   await showChanged(names.map(name => producer.rescheduleNamed(name, atMs)), 'rescheduled', flags.json)
 }

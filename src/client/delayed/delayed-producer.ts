@@ -218,7 +218,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
 
   /**
    * Changes a message's delivery time. The returned state is `waiting` on success, and otherwise says how the message
-   * had already ended. A message that was sent with `hold` and is not yet released stays unchanged.
+   * had already ended. A message that was sent with `hold` and is not yet released stays unchanged. As in a send,
+   * a past time delivers the message at once.
    *
    * @example await delayed.reschedule(id, Date.now() + 60_000)
    */

@@ -73,7 +73,7 @@ t.test('messages get another time, or are cancelled', async t => {
     stdout: `${ids[1]} was cancelled\n`,
     stderr: /1 message cannot be cancelled: .* was delivered/
   })
-  t.match(await run('reschedule', `${ids[0]}99`, '--delay', '1h'), {
+  t.match(await run('reschedule', `${ids[0]}99`, '--delay', '0s'), {
     code: 7,
     stderr: /1 message cannot be rescheduled: .* is not known/
   })
@@ -157,6 +157,7 @@ t.test('wrong words are explained', async t => {
     [['query', 'order-17'], /"order-17" is not a delayed message id.*--topic NAME --delay-name order-17/],
     [['cancel', '--delay-name', 'x'], /no topic named/],
     [['reschedule', '00000000-0-0'], /either --delay DURATION or --at TIME/],
+    [['reschedule', '00000000-0-0', '--at', '2020-01-01'], /--at: 2020-01-01 is in the past/],
     [['list', '--topic', 'nowhere'], /there is no topic nowhere/, 4]
   ]
   for (const [args, stderr, code = 2] of cases) {

@@ -1,4 +1,5 @@
 /** The routes for delayed messages, and for half messages, which wait for an external transaction to commit. */
+import { isLongPast } from '../../../base/text/moment.ts'
 import { systemClock } from '../../../base/clock.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import type { KnownTopic } from '../../../client/cluster/topic-router.ts'
@@ -26,8 +27,6 @@ import { Survey } from '../survey/survey.ts'
 
 /** The most bytes that a page reads to show keys and values. */
 const listedBytesMax = 8 * 2 ** 20
-/** A caller whose clock is a little behind may mean "now". An earlier time is a mistake. */
-const pastMsMax = 60_000
 
 export const delayedRoutes = [
   route(schemas.countDelayed, async (context, { query }) => {
@@ -87,7 +86,7 @@ export const delayedRoutes = [
   route(schemas.rescheduleDelayed, async (context, { body, ...input }) => {
     const nowMs = systemClock.wallMs()
     const atMs = 'at' in body ? body.at : Math.round(nowMs + body.delay)
-    if (atMs < nowMs - pastMsMax) {
+    if (isLongPast(atMs, nowMs)) {
       const time = new Date(atMs).toISOString()
       throw invalid(`body.at: ${time} is in the past; choose a later time, or a delay of 0 to deliver the message now`)
     }
