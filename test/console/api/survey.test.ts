@@ -1,4 +1,5 @@
 import t from 'tap'
+import { sumOfSizes } from '../../../src/console/api/routes/topics.ts'
 import { ConnectionError } from '../../../src/client/errors/connection-error.ts'
 import { Survey } from '../../../src/console/api/survey/survey.ts'
 import type { RouteContext } from '../../../src/console/route-context.ts'
@@ -16,4 +17,12 @@ t.test('a silent broker is asked once, and all that it would have told is named 
     'the groups of broker 2 are missing',
     'the offsets of broker 2 are missing'
   ])
+})
+
+t.test("the sums of a topic's archive are unknown if a partition's part is, and its failure is still shown", async t => {
+  const failure = { problem: 'unavailable', message: 'down' } as const
+  const archive = { archivedBytes: 3, backlogBytes: 2, backlogMs: 1, failure }
+  const part = { partition: 0, localBytes: 2, totalBytes: 5, archive }
+  t.same(sumOfSizes([part, part]).archive, { archivedBytes: 6, backlogBytes: 4, backlogMs: 1, failure })
+  t.same(sumOfSizes([part, null]).archive, { archivedBytes: null, backlogBytes: null, backlogMs: null, failure })
 })

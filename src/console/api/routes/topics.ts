@@ -215,17 +215,18 @@ async function describe (
 }
 
 /** Adds up the sizes. The first failure of an archive stands for all. */
-function sumOfSizes (parts: ReadonlyArray<PartitionStorage | null>) {
+export function sumOfSizes (parts: ReadonlyArray<PartitionStorage | null>) {
   const archives = parts.flatMap(part => part?.archive ?? [])
+  const all = allOrNone(parts)
   return {
-    bytes: total(allOrNone(parts).map(part => part.localBytes)),
-    totalBytes: total(allOrNone(parts).map(part => part.totalBytes)),
-    archive: archives.length === 0 ? null : archives.reduce((sum, one) => ({
-      archivedBytes: sum.archivedBytes + one.archivedBytes,
-      backlogBytes: sum.backlogBytes + one.backlogBytes,
-      backlogMs: Math.max(sum.backlogMs, one.backlogMs),
-      failure: sum.failure ?? one.failure
-    }))
+    bytes: total(all.map(part => part.localBytes)),
+    totalBytes: total(all.map(part => part.totalBytes)),
+    archive: archives.length === 0 ? null : {
+      archivedBytes: total(all.map(part => part.archive?.archivedBytes)),
+      backlogBytes: total(all.map(part => part.archive?.backlogBytes)),
+      backlogMs: largest(all.map(part => part.archive?.backlogMs)),
+      failure: archives.find(({ failure }) => failure !== null)?.failure ?? null
+    }
   }
 }
 

@@ -41,9 +41,9 @@ export const lagTotals = { ...lagFields, isLagPartial, isAgeEstimated }
 
 const archive = doc(
   v.nullable(v.object({
-    archivedBytes: v.number(),
-    backlogBytes: doc(v.number(), 'The size of the closed segments that wait for their upload.'),
-    backlogMs: doc(v.number(), 'How long the backlog has waited.'),
+    archivedBytes: known,
+    backlogBytes: doc(known, 'The size of the closed segments that wait for their upload.'),
+    backlogMs: doc(known, 'How long the backlog has waited.'),
     failure: v.nullable(v.object({
       problem: doc(v.string(), '`unavailable`, `unverified`, `unshared`, `missing`, `local` or `copied`.'),
       message: v.string()
