@@ -62,15 +62,20 @@ export function mergeHistories (histories: Histories, range: HistoryRange, byBro
 /** Rounds away the spurious digits that appear because the samples are sent as 32-bit floats. */
 const rounded = (value: number): number => value >= 1000 ? Math.round(value) : Number(value.toPrecision(4))
 
-/** Merges reports of one alert that overlap in time. After a controller change, two brokers report the same alert. */
+/**
+ * Merges reports of one alert that overlap in time. After a controller change, two brokers report the same alert. So do
+ * the leaders of a topic's partitions, each with its own fingerprint, because it resolves its report by itself.
+ */
 export function mergeAlerts (
   reported: ReadonlyArray<Alert & Pick<ListedAlert, 'silencedBy'>>
 ): { readonly firing: ListedAlert[], readonly past: ListedAlert[] } {
   const endOf = ({ endsAtMs }: ListedAlert): number => endsAtMs ?? Infinity
   const alerts = reported.map(alert => ({ ...alert, endsAtMs: alert.endsAtMs < 0 ? null : alert.endsAtMs }))
     .sort((a, b) => a.startsAtMs - b.startsAtMs)
+  const keyOf = ({ resource, rule, subject, fingerprint }: ListedAlert): string =>
+    resource === 'topic' ? `${rule} ${subject}` : fingerprint
   const merged: ListedAlert[] = []
-  for (const [first, ...later] of Map.groupBy(alerts, ({ fingerprint }) => fingerprint).values()) {
+  for (const [first, ...later] of Map.groupBy(alerts, keyOf).values()) {
     merged.push(first!)
     for (const alert of later) {
       const last = merged.at(-1)!

@@ -1,7 +1,7 @@
 /** The history and its file under gaps, clock jumps, churn, damage and a full disk; and the merge of several. */
 import t from 'tap'
 import type { Logger } from '../../../src/base/logging/logger.ts'
-import { mergeHistories } from '../../../src/client/admin/monitor-merge.ts'
+import { mergeAlerts, mergeHistories } from '../../../src/client/admin/monitor-merge.ts'
 import { writeChecked } from '../../../src/storage/disk/checked-file.ts'
 import { MemoryDisk } from '../../../src/storage/disk/memory-disk.ts'
 import { History } from '../../../src/broker/monitor/history.ts'
@@ -120,4 +120,12 @@ t.test('the age of a lag', async t => {
   ends.observe(36_000, 36_000, 600_000_000)
   ends.observe(36_001, 36_000, 600_030_000)
   t.equal(ends.ageMs(36_000, 600_030_000), 0, 'the first message after an idle week is new')
+})
+
+t.test("the alert of a topic is listed once, although each of its partitions' leaders reports it", async t => {
+  const texts = { rule: 'DeadLetters', severity: 'warning', resource: 'topic', summary: '', remedy: '' } as const
+  const reportOf = (subject: string, broker: string, endsAtMs = -1) =>
+    ({ ...texts, subject, broker, fingerprint: subject + broker, startsAtMs: 1, endsAtMs, silencedBy: null })
+  const { firing, past } = mergeAlerts([reportOf('a', '1', 5), reportOf('a', '2'), reportOf('a', '3'), reportOf('b', '1')])
+  t.same([firing.map(({ subject }) => subject), past], [['a', 'b'], []])
 })
