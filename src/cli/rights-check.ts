@@ -1,9 +1,7 @@
 /** Checks rights before a command of several steps begins, so that a denial does not leave it half done. */
 import type { Cluster } from '../client/cluster/cluster.ts'
-import { requestExtension } from '../client/cluster/extension-apis.ts'
-import { securityFeature } from '../cli/security/own-apis.ts'
+import { isDenied } from '../client/cluster/own-rights.ts'
 import { brokerError } from '../client/errors/broker-error.ts'
-import { explainAccess } from '../protocol/apis/explain-access.ts'
 import { clusterResource, Operation, ResourceType } from '../protocol/domain/acl.ts'
 import { ErrorCode } from '../protocol/domain/error-code.ts'
 
@@ -13,17 +11,12 @@ import { ErrorCode } from '../protocol/domain/error-code.ts'
  */
 export async function requireRight (cluster: Cluster, right: keyof typeof Operation, topic?: string): Promise<void> {
   const question = {
-    principal: null,
-    host: null,
     resourceType: topic === undefined ? ResourceType.Cluster : ResourceType.Topic,
     resourceName: topic ?? clusterResource,
     operation: Operation[right],
     isAttempt: true
   }
-  // The broker enforces the right anyway, so the command goes on if it cannot tell.
-  const answer = await requestExtension(await cluster.any(), explainAccess, question, securityFeature)
-    .catch(() => undefined)
-  if (answer?.isEnforced !== true || answer.isAllowed) return
+  if (!await isDenied(cluster, question)) return
   const user = cluster.username
   throw topic === undefined
     ? brokerError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, null, { cluster: right, user })

@@ -8,6 +8,8 @@ import { retrySourceKey } from '../../protocol/domain/dead-letters.ts'
 import { tieringSetting } from '../../config/tiering.ts'
 import { hasCleanupPolicy, readTopicSetting, topicSetting, topicSettings } from '../../config/topic-config.ts'
 import { createTopics } from '../../protocol/apis/create-topics.ts'
+import { Operation, ResourceType } from '../../protocol/domain/acl.ts'
+import { isRingMQ } from '../cluster/api-version.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { ignoreDenial } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
@@ -111,7 +113,10 @@ export async function checkGroupChanges (
   group: string,
   changes: Changes
 ): Promise<boolean | undefined> {
-  const { GroupAdmin } = await import('./group-admin.ts')
+  const [{ GroupAdmin }, { isDenied }] = [await import('./group-admin.ts'), await import('../cluster/own-rights.ts')]
+  // The change itself needs no Describe, so the check must not leave a denial in the audit log.
+  const question = { resourceType: ResourceType.Group, resourceName: group, operation: Operation.Describe }
+  if (await isRingMQ(await cluster.any()) && await isDenied(cluster, question)) return undefined
   const found = await new GroupAdmin(cluster).find(group).then(found => found ?? false, ignoreDenial)
   if (!found) return found
   // A classic group without members may come back with the newer protocol.

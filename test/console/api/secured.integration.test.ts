@@ -108,6 +108,19 @@ t.test('the role monitor counts due retries, but not aborted ones, and causes no
   for (const path of ['groups/billing', `topics/${topic}`, 'topics/mail', 'users/watcher']) await ok(`DELETE /${path}`)
 })
 
+t.test("a change of a group's settings causes no denial for a user without Describe", async t => {
+  await ok('PUT /users/tuner', { password })
+  const right = { principal: 'User:tuner', resourceType: 'Group', resourceName: 'tuned', operation: 'AlterConfigs' }
+  await ok('POST /acls', { acls: [right] })
+  await until(async () => (await ok(`GET /acls/explain?${new URLSearchParams(right)}`)).isAllowed)
+  const user = apiOf(address, { ca: folder.ca, auth: `tuner:${password}` })
+  t.equal((await user('PATCH /groups/tuned/settings', { 'share.auto.offset.reset': 'earliest' })).status, 204)
+  // Denials are logged in order, so this one shows that any earlier one has arrived.
+  await user('DELETE /topics/orders')
+  await until(async () => (await denialsOf('tuner')).length > 0)
+  t.notMatch(JSON.stringify(await denialsOf('tuner')), 'tuned')
+})
+
 t.test('cancelling a job needs Delete on its tube', async t => {
   const { id } = await ok('POST /tubes/films/jobs?idempotencyKey=cut&keep=0', 'x')
   await ok('PUT /users/editor', { password: 'a long password' })
