@@ -5,8 +5,10 @@ import { addAbortSignal, PassThrough, pipeline, type Readable } from 'node:strea
 import { expandHome } from '../../config/home-path.ts'
 import { CliError, usageError } from '../failure.ts'
 
+/** Each read costs a round trip to a helper thread. */
+const readBytes = 2 ** 20
 /** The lines of a larger chunk would outlive the garbage collector's cheap young generation. */
-const readBytes = 2 ** 17
+const chunkBytes = 2 ** 17
 const pauseMs = 1000
 
 /** The empty chunk which says that a pipe is still open, but has been quiet for `pauseMs`. */
@@ -59,10 +61,16 @@ export function readInput (file: InputFile | undefined, signal: AbortSignal, hin
   }
   // A file's stream cannot end while its read waits. Only Linux is known to report the end of a named pipe to a socket.
   if (!file.isPipe || process.platform !== 'linux') {
-    return createReadStream(file.path, { highWaterMark: readBytes, signal })
+    return inChunks(createReadStream(file.path, { highWaterMark: readBytes, signal }))
   }
   const fd = openSync(file.path, constants.O_RDONLY | constants.O_NONBLOCK)
   return withPauses(addAbortSignal(signal, new Socket({ fd, readable: true, writable: false })))
+}
+
+async function* inChunks (reads: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  for await (const read of reads) {
+    for (let at = 0; at < read.length; at += chunkBytes) yield read.subarray(at, at + chunkBytes)
+  }
 }
 
 async function* withPauses (pipe: Readable): AsyncGenerator<Buffer> {
