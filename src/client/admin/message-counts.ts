@@ -15,5 +15,7 @@ export async function countAtLeader (
   const partitions = [{ index: partition, timestamp: latest, countsFrom: offset, countsTo: end }]
   const { topics } = await leader.request(listOffsets, 6, { topics: [{ name: topic.name, partitions }] })
   const { messages, offset: next, bytesRead } = topics[0]!.partitions[0]!
-  return messages < 0 ? { count: 0, next: offset, bytesRead } : { count: messages, next: Math.min(next, end), bytesRead }
+  return messages < 0
+    ? { count: 0, next: offset, bytesRead }
+    : { count: messages, next: Math.min(next, end), bytesRead }
 }

@@ -124,8 +124,20 @@ t.test('the age of a lag', async t => {
 
 t.test("the alert of a topic is listed once, although each of its partitions' leaders reports it", async t => {
   const texts = { rule: 'DeadLetters', severity: 'warning', resource: 'topic', summary: '', remedy: '' } as const
-  const reportOf = (subject: string, broker: string, endsAtMs = -1) =>
-    ({ ...texts, subject, broker, fingerprint: subject + broker, startsAtMs: 1, endsAtMs, silencedBy: null })
-  const { firing, past } = mergeAlerts([reportOf('a', '1', 5), reportOf('a', '2'), reportOf('a', '3'), reportOf('b', '1')])
+  const reportOf = (subject: string, broker: string, endsAtMs = -1) => ({
+    ...texts,
+    subject,
+    broker,
+    fingerprint: subject + broker,
+    startsAtMs: 1,
+    endsAtMs,
+    silencedBy: null
+  })
+  const { firing, past } = mergeAlerts([
+    reportOf('a', '1', 5),
+    reportOf('a', '2'),
+    reportOf('a', '3'),
+    reportOf('b', '1')
+  ])
   t.same([firing.map(({ subject }) => subject), past], [['a', 'b'], []])
 })
