@@ -10,8 +10,8 @@
  * If only the archive has `datedOffset`, the response has that offset, and the latest timestamp that its message can
  * have according to the archive's index, or -1. Otherwise the field is ignored.
  *
- * With `countsFrom`, the leader counts the committed messages up to `countsTo`, for a client that may not read them. Its
- * effort is bounded, so the response's offset tells how far it has come. `messages` is -1 if it cannot count.
+ * With `countsFrom`, the leader counts the committed messages up to `countsTo`, for a client that may not read them.
+ * Its effort is bounded, so the response's offset tells how far it has come. `messages` is -1 if it cannot count.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int8, int16, int32, int64, saturatedInt64, string } from '../schema.ts'

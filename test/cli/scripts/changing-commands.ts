@@ -116,7 +116,7 @@ export const rows: readonly Row[] = [
   ),
   row('delay reschedule ID --delay 2h', delayed),
   row('delay reschedule --topic orders --delay-name late --delay 2h', delayed),
-  refused(2, 'delay reschedule --topic orders --delay-name late --at 2026-01-01'),
+  refused(2, 'delay reschedule --topic orders --delay-name late --at 2026-01-01', delayed),
 
   row(
     'jobs put mail a --priority 1 --delay 1h --ttr 1m --idempotency-key first --key k --keep 1h --keep-failed 1h --retries 1 --back-off 1s',
