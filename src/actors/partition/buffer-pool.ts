@@ -45,7 +45,8 @@ export class BufferPool {
   give (bytes: Uint8Array): void {
     const holders = bytes.length < pooledBytesMin ? undefined : this.#lent.get(bytes.buffer)
     if (holders === undefined) return
-    if (holders > 1) return void this.#lent.set(bytes.buffer, holders - 1)
+    this.#lent.set(bytes.buffer, holders - 1)
+    if (holders > 1) return
     this.#lent.delete(bytes.buffer)
     const size = bytes.buffer.byteLength
     if (size > freeBytesMax) return
