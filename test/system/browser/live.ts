@@ -96,8 +96,8 @@ export async function checkLiveViews (t: Test, site: Site, links: string): Promi
     }
   }
 
-  const check = async (when: string, isOld: boolean): Promise<void> => {
-    for (const [view, page] of pages) {
+  const check = async (when: string, isOld: boolean, views = [...pages]): Promise<void> => {
+    for (const [view, page] of views) {
       // A drawer covers the page, so it must say so itself.
       const front = page.locator(await page.locator('dialog').count() > 0 ? 'dialog' : 'main')
       const read = async () => ({
@@ -118,8 +118,14 @@ export async function checkLiveViews (t: Test, site: Site, links: string): Promi
   const { takeOver, restart } = await site.failOver()
   await check('says that it is old while its broker is down', true)
   takeOver()
-  await check('recovers on another broker', false)
+  // The pages about the stopped broker itself rightly stay old until it is back.
+  const { own = [], others = [] } = Object.groupBy(
+    pages,
+    ([view]) => view.startsWith('/ui/brokers/*') ? 'own' : 'others'
+  )
+  await check('recovers on another broker', false, others)
   await restart()
+  await check('recovers with its broker', false, own)
   return [...pages.keys()]
 }
 
