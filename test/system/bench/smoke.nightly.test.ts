@@ -18,6 +18,7 @@ const benches: Record<string, number> = {
   jobs: 3,
   'waiting-jobs': 1,
   'jobs-library': 2,
+  interfaces: 41,
   sdk: 9,
   ordered: 7,
   'slow-disk': 2,
