@@ -98,6 +98,6 @@ export class LogReport implements BatchVisitor {
   }
 
   #print (lines: string): void {
-    this.#output.write([Buffer.from(`${lines}\n`)])
+    this.#output.write(Buffer.from(lines))
   }
 }

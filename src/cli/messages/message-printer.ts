@@ -7,8 +7,7 @@ import { GatheredOutput, isStdoutClosed } from '../terminal/stdout.ts'
 import type { ConsumeFlags } from './consume-range.ts'
 import type { DecodedMessage } from './message-decoder.ts'
 
-const newline = Buffer.from('\n')
-const tab = Buffer.from('\t')
+const tab = 0x09
 const nothing = Buffer.alloc(0)
 
 export class MessagePrinter extends GatheredOutput {
@@ -34,8 +33,12 @@ export class MessagePrinter extends GatheredOutput {
     if (this.#flags.json === true) {
       const fields = { topic: this.#config.topic, partition, ...messageAsJson(message) }
       const json = decoded === undefined ? JSON.stringify(fields) : writeJson({ ...fields, ...decoded.fields })
-      this.write([Buffer.from(json), newline])
-    } else if (this.#flags.withKeys !== true) this.write([value ?? nothing, newline])
-    else this.write(value === null ? [key ?? nothing, newline] : [key ?? nothing, tab, value, newline])
+      this.write(Buffer.from(json))
+    } else if (this.#flags.withKeys !== true) this.write(value ?? nothing)
+    else if (value === null) this.write(key ?? nothing)
+    else {
+      this.write(key ?? nothing, tab)
+      this.write(value)
+    }
   }
 }

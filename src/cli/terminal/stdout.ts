@@ -27,7 +27,7 @@ const gatheredBytes = 256 * 1024
 
 /** Buffers small writes to stdout. */
 export class GatheredOutput {
-  #parts: Uint8Array[] = []
+  #buffer = new Uint8Array(2 * gatheredBytes)
   #bytes = 0
 
   /** Whether the caller should {@link flush}. */
@@ -35,17 +35,22 @@ export class GatheredOutput {
     return this.#bytes >= gatheredBytes
   }
 
-  write (parts: readonly Uint8Array[]): void {
-    for (const part of parts) {
-      this.#parts.push(part)
-      this.#bytes += part.length
+  /** Adds the bytes and one more, which is a line's end by default. It must not be called during a flush. */
+  write (bytes: Uint8Array, last = 0x0a): void {
+    const end = this.#bytes + bytes.length
+    if (end >= this.#buffer.length) {
+      const larger = new Uint8Array(end + this.#buffer.length)
+      larger.set(this.#buffer)
+      this.#buffer = larger
     }
+    this.#buffer.set(bytes, this.#bytes)
+    this.#buffer[end] = last
+    this.#bytes = end + 1
   }
 
   async flush (): Promise<void> {
     if (this.#bytes === 0 || isStdoutClosed()) return
-    const bytes = Buffer.concat(this.#parts, this.#bytes)
-    this.#parts = []
+    const bytes = Buffer.from(this.#buffer.buffer, 0, this.#bytes)
     this.#bytes = 0
     await new Promise<void>(resolve => process.stdout.write(bytes, () => resolve()))
   }
