@@ -1,6 +1,7 @@
 /** The HTTP server of the console's process. Broker threads authenticate each request, then forward it here. */
 import http from 'node:http'
 import type { Socket } from 'node:net'
+import { setImmediate } from 'node:timers/promises'
 import { getRequestListener } from '@hono/node-server'
 import type { Hono } from 'hono'
 import { isSameKey } from '../security/sasl/scram-keys.ts'
@@ -15,6 +16,8 @@ import { RequestPermits } from './request-permits.ts'
 const keyMsMax = 10_000
 /** The header limit has room for the 64 KiB that a broker thread accepts, plus the headers it adds to forward. */
 const headerBytesMax = 128 * 1024
+/** Without a reason, each abort would create an error with a stack. */
+const endReason: unknown = AbortSignal.abort().reason
 
 export interface Apps {
   readonly api: Pick<Hono<RouteEnv>, 'fetch'>
@@ -30,6 +33,7 @@ export class ConsoleServer {
   readonly #contexts = new WeakMap<object, RouteContext>()
   readonly #dispatch: ReturnType<typeof getRequestListener>
   readonly #bodies = new RequestBodies()
+  #turnEnd: Promise<void> | undefined
 
   constructor ({ api, pages }: Apps, key: string, registry?: RouteContext['registry']) {
     this.#registry = registry
@@ -58,11 +62,13 @@ export class ConsoleServer {
     request.socket.setTimeout(0)
     const ended = new AbortController()
     const { signal } = ended
-    response.once('close', () => ended.abort())
+    response.once('close', () => ended.abort(endReason))
     const delegation = header === undefined ? undefined : readDelegation(String(header))
     const refusal = this.#permits.take(delegation?.caller, mayWait(request), signal)
     const holder = { caller: delegation?.caller ?? { principal: '' }, signal }
     const body = await this.#bodies.read(request, holder, refusal === undefined)
+    // The requests of one turn start together, so that the SDK sends them as one batch, which the broker syncs once.
+    await (this.#turnEnd ??= setImmediate().then(() => (this.#turnEnd = undefined)))
     if (signal.aborted) return
     if (body === undefined) return refuse(response, refusal ?? 'too many large requests are open on this broker; retry')
     if (delegation !== undefined) {

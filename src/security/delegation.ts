@@ -43,7 +43,15 @@ export interface Delegation {
 export const writeDelegation = (delegation: Delegation): string =>
   Buffer.from(JSON.stringify(delegation)).toString('base64')
 
-export const readDelegation = (header: string): Delegation => JSON.parse(Buffer.from(header, 'base64').toString())
+let lastRead: { readonly header: string, readonly delegation: Delegation } | undefined
+
+/** A busy caller's requests all have the same header, so the last one is remembered. */
+export function readDelegation (header: string): Delegation {
+  if (lastRead?.header !== header) {
+    lastRead = { header, delegation: JSON.parse(Buffer.from(header, 'base64').toString()) }
+  }
+  return lastRead.delegation
+}
 
 /** The console's request for a connection to a broker. It and its response are JSON, after an int32 length. */
 export interface DialRequest {

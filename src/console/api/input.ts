@@ -11,7 +11,7 @@ import { maybeCollectGarbage, workMemory } from '../memory-pool.ts'
 import type { RouteContext } from '../route-context.ts'
 import { canParse, isTypedJson, jsonLimits } from './bytes.ts'
 import { invalid, Refusal } from './problem.ts'
-import { type Endpoint, nameOf } from './schemas/endpoint.ts'
+import { type Endpoint, type Fields, nameOf } from './schemas/endpoint.ts'
 import { fieldOf, type Typed, unwrapped, validated } from './validation.ts'
 
 /** A body takes about this many times its size while its request runs. A small one is not counted. */
@@ -30,13 +30,21 @@ const demands = [
 /** A read can be repeated, and a whole response satisfies a cache, so these matter only for a change. */
 const changeDemands = [...demands, 'If-None-Match', 'Idempotency-Key', 'X-Idempotency-Key']
 
+const objects = new Map<Fields | undefined, v.GenericSchema>()
+
+/** Returns the schema for a part of an endpoint, which is built once. */
+function objectOf (fields: Fields | undefined): v.GenericSchema {
+  if (!objects.has(fields)) objects.set(fields, v.object(fields ?? {}))
+  return objects.get(fields)!
+}
+
 /** @throws Refusal */
 export async function readInput (endpoint: Endpoint, request: Request, context: RouteContext): Promise<object> {
   const { pathname, search } = new URL(request.url)
-  const { params = {}, query = {}, body } = endpoint
+  const { params, query = {}, body } = endpoint
   const input = {
-    params: fromTexts('path', v.object(params), pathTexts(endpoint.path, pathname)),
-    query: fromTexts('query', v.object(query), knownTexts(endpoint, formTexts(search.slice(1), 'URL'))),
+    params: fromTexts('path', objectOf(params), pathTexts(endpoint.path, pathname)),
+    query: fromTexts('query', objectOf(endpoint.query), knownTexts(endpoint, formTexts(search.slice(1), 'URL'))),
     headers: headersOf(endpoint, request.headers)
   }
   const bytes = context.body
@@ -57,11 +65,12 @@ export async function readInput (endpoint: Endpoint, request: Request, context: 
 export const isEmptyBody = (body: Uint8Array): boolean =>
   body.length < 100 && /^(|\{\s*\}|\[\s*\]|null)$/.test(Buffer.from(body).toString().trim())
 
-function headersOf ({ method, headers: fields = {} }: Endpoint, headers: Headers): unknown {
+function headersOf (endpoint: Endpoint, headers: Headers): unknown {
+  const { method, headers: fields = {} } = endpoint
   const unmet = (method === 'GET' ? demands : changeDemands).find(name => headers.has(name) && !(name in fields))
   if (unmet !== undefined) throw invalid(`header.${unmet}: this route cannot act on it; send the request without it`)
   const given = Object.keys(fields).map(name => [name, headers.get(name)])
-  return validated('header', v.object(fields), Object.fromEntries(given))
+  return validated('header', objectOf(endpoint.headers), Object.fromEntries(given))
 }
 
 const unsupported = (detail: string): Refusal => new Refusal(415, 'INVALID_ARGUMENT', detail)
@@ -85,12 +94,15 @@ type Texts = ReadonlyArray<readonly [name: string, text: string | undefined]>
 function pathTexts (pattern: string, pathname: string): Texts {
   const parts = pattern.split('/')
   const segments = pathname.split('/').slice(-parts.length)
-  return parts.flatMap((part, at) =>
-    part.startsWith(':') ? [[part.slice(1), decoded(segments[at]!, nameOf, 'URL')]] : []
-  )
+  const texts: Array<Texts[number]> = []
+  for (const [at, part] of parts.entries()) {
+    if (part.startsWith(':')) texts.push([part.slice(1), decoded(segments[at]!, nameOf, 'URL')])
+  }
+  return texts
 }
 
 function formTexts (form: string, place: string): Texts {
+  if (form === '') return []
   // Reject escapes that are not UTF-8. URLSearchParams would silently replace them, which could alter a message key.
   for (const escapes of form.match(/(%[0-9a-f]{2})+/gi) ?? []) decoded(escapes, decodeURIComponent, place)
   return form.split('&').flatMap(pair =>
@@ -121,7 +133,7 @@ function knownTexts ({ query = {}, body }: Endpoint, texts: Texts): Texts {
 }
 
 function fromTexts (place: string, schema: v.GenericSchema, texts: Texts): unknown {
-  const values = Array.from(Map.groupBy(texts, ([name]) => name), ([name, given]) => {
+  const values = [...Map.groupBy(texts, ([name]) => name)].map(([name, given]) => {
     const field = unwrapped(fieldOf(schema, name) ?? v.string())
     if (field.item === undefined && given.length > 1) throw invalid(`${place}.${name} is given more than once`)
     const all = given.map(([, text]) => converted(field.item ?? field, text))

@@ -1,5 +1,5 @@
 /** Streams requests to the console's process, and its responses back. Neither is ever held in memory as a whole. */
-import type { Agent, IncomingMessage, OutgoingHttpHeaders } from 'node:http'
+import type { Agent, IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import net from 'node:net'
 import {
   bodyBytesMax,
@@ -20,10 +20,12 @@ const bodyMsMax = 120_000
 /** An idle keep-alive connection to the console's process is closed after this long. */
 const spareMs = 5000
 
-const hopByHop = ['connection', 'keep-alive', 'proxy-connection', 'te', 'trailer', 'transfer-encoding', 'upgrade']
+const hopByHop = new Set(
+  ['connection', 'keep-alive', 'proxy-connection', 'te', 'trailer', 'transfer-encoding', 'upgrade']
+)
 /** Headers that are not forwarded. The console needs no credentials, and clients must not forge identity headers. */
 const withheld = new Set(
-  [...hopByHop, 'authorization', 'proxy-authorization', 'cookie', 'expect', keyHeader, delegationHeader]
+  [...hopByHop, 'host', 'authorization', 'proxy-authorization', 'cookie', 'expect', keyHeader, delegationHeader]
 )
 
 /** Headers that stop browsers from sniffing or executing API responses, which can hold anything a producer wrote. */
@@ -79,8 +81,7 @@ export class Forwarder {
       respondWithProblem(exchange, problem)
     }
     upstream.on('error', () => fail(unreachable)).on('response', reply => {
-      const own = Object.entries(reply.headers).filter(([name]) => !hopByHop.includes(name))
-      response.writeHead(reply.statusCode!, { ...delegation && apiHeaders, ...Object.fromEntries(own) })
+      response.writeHead(reply.statusCode!, without(hopByHop, reply.headers, { ...delegation && apiHeaders }))
       // Send the headers of a streamed response at once, because its first event may take a long time.
       if (reply.headers['content-length'] === undefined) response.flushHeaders()
       reply.on('error', () => fail(unreachable)).pipe(response)
@@ -106,14 +107,17 @@ export class Forwarder {
     this.#agent.destroy()
   }
 
-  #headersOf ({ headers }: IncomingMessage, delegation: Delegation | undefined): OutgoingHttpHeaders {
-    return {
-      ...Object.fromEntries(Object.entries(headers).filter(([name]) => !withheld.has(name))),
-      // Force chunking, or Node sends a GET or DELETE body unframed and the console reads it as another request.
-      ...headers['transfer-encoding'] === undefined ? {} : { 'transfer-encoding': 'chunked' },
-      host: 'localhost',
-      [keyHeader]: this.#socket.key,
-      ...delegation && { [delegationHeader]: writeDelegation(delegation) }
-    }
+  #headersOf ({ headers }: IncomingMessage, delegation: Delegation | undefined): IncomingHttpHeaders {
+    const passed = without(withheld, headers, { host: 'localhost', [keyHeader]: this.#socket.key })
+    // Force chunking, or Node sends a GET or DELETE body unframed and the console reads it as another request.
+    if (headers['transfer-encoding'] !== undefined) passed['transfer-encoding'] = 'chunked'
+    if (delegation !== undefined) passed[delegationHeader] = writeDelegation(delegation)
+    return passed
   }
+}
+
+/** Adds the headers that `names` does not list to `target`. */
+function without (names: ReadonlySet<string>, headers: IncomingHttpHeaders, target: IncomingHttpHeaders) {
+  for (const name in headers) if (!names.has(name)) target[name] = headers[name]
+  return target
 }
