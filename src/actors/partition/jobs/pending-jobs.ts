@@ -168,7 +168,9 @@ export class PendingJobs extends Pending {
     // Reserving a job writes to the log. Refuse that on a nearly full disk, to leave space for logging deletions.
     const lacksSpace = this.space.isShortForClaims && (message.kind === 'claim-jobs' || message.kind === 'claim-job')
     if (!this.#isServing) reject(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
-    else if (lacksSpace) reject(message, ErrorCode.KAFKA_STORAGE_ERROR, out)
-    else this.#queue.handle(message, !this.space.isShort, out)
+    else if (!lacksSpace) this.#queue.handle(message, !this.space.isShort, out)
+    // The client would retry an error, and so hold up the outcomes that this claim travels with.
+    else if (message.kind === 'claim-jobs' && message.next) this.#queue.handle({ ...message, tubes: [] }, false, out)
+    else reject(message, ErrorCode.KAFKA_STORAGE_ERROR, out)
   }
 }

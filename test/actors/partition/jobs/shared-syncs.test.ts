@@ -1,5 +1,6 @@
 /** Reservations that share a commit: with the outcome of the worker's last job, or with the put of a new job. */
 import t, { type Test } from 'tap'
+import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { finishRequest, jobOf, type Jobs, limitsRequest, open, textsOf } from './kit.ts'
 
@@ -91,6 +92,32 @@ t.test('too many jobs are reserved: the outcome is stored, and the claim is empt
   const { finished, settled } = finishAndClaim(jobs, await running(jobs, 'a', 'b'))
   t.same(texts(await settled()), [])
   t.ok(finished().isDone)
+})
+
+t.test('the disk is too full for claims: the outcome is stored, and only a retried claim has jobs', async t => {
+  const jobs = await open(t)
+  const { request, settled } = finishAndClaim(jobs, await running(jobs, 'a', 'b', 'c'))
+  await settled()
+  const { disk } = jobs.leader
+  disk.capacity = disk.usedBytes + spaceLimits.floorBytesMin / 16
+  await jobs.cluster.run(2000)
+  const retried = await jobs.call({ ...request, failures: 1 })
+  t.same(texts(retried), ['b'])
+  const last = finishAndClaim(jobs, { id: retried.jobs[0].id, token: request.token })
+  t.match(await last.settled(), { errorCode: ErrorCode.NONE, jobs: [] }, 'an error would hold up the outcome')
+  t.ok(last.finished().isDone)
+})
+
+t.test('another worker waits: it gets the job that the outcome frees', async t => {
+  for (const to of ['deleted', 'ready']) {
+    const jobs = await open(t)
+    await jobs.call(limitsRequest({ concurrency: 1 }))
+    const first = await running(jobs, 'a', 'b')
+    const waiting = jobs.send(jobs.claimRequest({ waitMs: 2000 }))
+    t.same(texts(await finishAndClaim(jobs, first, { to, mustFollow: to === 'ready' }).settled()), [])
+    await jobs.cluster.run(2500)
+    t.same(texts(waiting()), [to === 'ready' ? 'a' : 'b'])
+  }
 })
 
 /** A claim waits, and the followers then receive none of these requests until `commit` is called. */

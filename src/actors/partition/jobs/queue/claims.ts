@@ -170,6 +170,8 @@ export class Claims {
 
   #takeNext (claim: Claim, { afterId, mustFollow }: Next, names: readonly string[], out: Outbox): void {
     const { busy, tables } = this.#options
+    // Under a limit, a busy worker would otherwise take every job, and those that wait would never get one.
+    if (claim.tubes.some(({ waiting }) => waiting.size > 0)) return this.#settle(claim, out)
     // Until its outcome is committed, a job counts as running, for the limits and for the turns of the keys.
     const countsRunning = claim.tubes.some(({ keys, limiter }) => keys !== undefined || limiter?.limits.concurrency)
     const slot = mustFollow || countsRunning ? findJob(tables.slots, afterId) : -1

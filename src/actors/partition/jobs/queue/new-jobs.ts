@@ -245,8 +245,9 @@ export class NewJobs {
 
   /** Whether a job may start as soon as it is stored. It must overtake no earlier job, pause or limit in flight. */
   #mayOffer ({ key, debounceId }: NewJob): boolean {
-    const isHandedOut = ({ handOut }: PutInFlight): boolean => handOut !== undefined
-    return (key ?? debounceId) === undefined && this.#ofTurn.every(isHandedOut) && this.#inFlight.every(isHandedOut)
+    // If the last put was handed out, so were all before it.
+    const last = this.#ofTurn.at(-1) ?? this.#inFlight.at(-1)
+    return (key ?? debounceId) === undefined && (last === undefined || last.handOut !== undefined)
   }
 
   /** Cancels a debounced job that arrived after a newer one. The cancelled job is stored only if it has `keepMs`. */
