@@ -56,8 +56,10 @@ export const jobResultRoutes = [
   route(schemas.putResult, async (context, { params: { id }, query: { token }, body }) => {
     await changeJob(context, { id, token, to: 'deleted', value: body })
     // A worker serves jobs with and without `keep`, so an unwanted result is no reason to refuse the completion.
-    const [status] = await context.jobs.statuses([id])
-    const isStored = status!.verdict === 'done' && !status!.resultDropped && !status!.isGone
+    const [status] = await context.jobs.statuses([id]).catch(() => [])
+    // The job is complete even if this lookup has failed.
+    if (status === undefined) return undefined
+    const isStored = status.verdict === 'done' && !status.resultDropped && !status.isGone
     return new Response(null, { status: 204, headers: { 'RingMQ-Result': isStored ? 'stored' : 'dropped' } })
   }),
 

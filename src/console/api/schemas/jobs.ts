@@ -490,7 +490,7 @@ export const putResult = endpoint({
   path: '/jobs/:id/result',
   summary: 'Finish a reserved job, with the body as its result',
   description: 'A result has at most 64 KiB, and is stored only if the reserved job has `keepsResult`. The ' +
-    "response's header `RingMQ-Result` is `stored` or `dropped`.",
+    "response's header `RingMQ-Result` is `stored` or `dropped`, unless an outage hides that.",
   right: 'Read on the tube',
   params: ofJob,
   query: { token },
