@@ -93,10 +93,11 @@ const mayAlsoImport: Readonly<Record<string, readonly string[]>> = {
   credentials: ['src/net/tls/', 'src/net/http/console/identity-provider.ts']
 }
 
-/** The page imports only the HTTP API's types, the encoding of paths and commands, jobs' options and delay headers. */
+/** The page imports only the HTTP API's types, the encoding of paths and commands, and a few constants. */
 const pageMayImport = (path: string, isType: boolean): boolean =>
   path === 'src/console/api/schemas/endpoint.ts' || path === 'src/protocol/domain/job-fields.ts' ||
   path === 'src/protocol/domain/delay-headers.ts' || path === 'src/base/text/shell.ts' ||
+  path === 'src/protocol/domain/alert.ts' ||
   (isType && (path.startsWith('src/console/api/schemas/') || path === 'src/protocol/domain/series.ts'))
 
 const protocols = ['src/net/kafka/', 'src/net/beanstalk/', 'src/net/http/']

@@ -34,7 +34,7 @@ export interface SearchQuery extends FilterQuery, Partial<Showing> {
   readonly isolation: Isolation
   /** The position in each partition at which to continue an earlier search. It overrides `from`. */
   readonly cursor?: string | Positions | undefined
-  /** Whether what an open transaction hides is a gap. It is none for a reader that goes on when the transaction ends. */
+  /** Whether what an open transaction hides is a gap. It is none for a reader that waits for its end. */
   readonly reportsHidden?: boolean
 }
 
