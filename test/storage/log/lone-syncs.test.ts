@@ -68,6 +68,18 @@ t.test('a lone write is durable at once, through a descriptor that syncs', { ski
   await host.log.close()
 })
 
+t.test('a write that also extends the file with zeros goes through the pool', { skip: !isLinux }, async t => {
+  const host = await open(t)
+  const writes = t.capture(fs, 'writevSync', fs.writevSync)
+  for (let i = 0; i < 10; i++) {
+    host.append(batchOf(1, 10_000))
+    await host.flush()
+  }
+  const sizes = writes().map(({ args }) => args[1].reduce((sum, { byteLength }) => sum + byteLength, 0))
+  t.ok(sizes.length > 0 && Math.max(...sizes) <= loneSyncLimits.bytesMax, 'only small writes ran on the thread')
+  await host.log.close()
+})
+
 t.test('a lone write that fails is reported, and its batch is cut off', { skip: !isLinux }, async t => {
   const errors: unknown[] = []
   const host = await open(t, errors)

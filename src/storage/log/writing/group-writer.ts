@@ -163,7 +163,8 @@ export class GroupWriter {
     }
     if (this.synced || isSlow) {
       this.#parts = parts
-      if (this.synced && this.loneSyncs?.allows(this.bytes) === true && this.#writeSyncedNow(padded, position)) return
+      const isLone = this.synced && this.loneSyncs?.allows(padded.reduce((sum, { length }) => sum + length, 0)) === true
+      if (isLone && this.#writeSyncedNow(padded, position)) return
       return segment.file!.write(padded, position, this.synced, this.#onWritten)
     }
     if (!this.#addToJournal(parts, this.#writeNow(padded, position, startMs))) this.#complete()
