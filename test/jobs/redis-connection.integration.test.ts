@@ -129,6 +129,8 @@ t.test(
     await after.call('CONFIG', 'SET', 'maxmemory-policy', 'allkeys-lru')
     proxy.targetPort = after.port
     await before.kill()
+    // A put that is sent on the dead connection may have had its effect, and would fail as UNAVAILABLE.
+    await storage.isPaused('a')
     await t.rejects(storage.put([newJob('a')]), { code: 'STORAGE_FAILED', message: /it is allkeys-lru/ })
     t.match(warnings(), [{ args: [/it is allkeys-lru/, 'RingMQWarning'] }])
   }

@@ -90,7 +90,8 @@ export class RedisConnection {
     const request: Request = {
       kind,
       isUrgent,
-      key,
+      // A single server refuses all keys alike, and its puts draw their ids in the order in which they arrive.
+      key: this.isCluster ? key : '',
       command,
       words,
       resolve: response => {
@@ -109,7 +110,7 @@ export class RedisConnection {
       refusal: undefined
     }
     const cancel = startDeadline(systemClock.monotonicMs() + this.timeoutMs, () => this.#timeOut(request))
-    const held = kind === 'read' ? undefined : this.#held.get(key)
+    const held = kind === 'read' ? undefined : this.#held.get(request.key)
     if (held === undefined) this.#nodeOf(key).laneFor(isUrgent).add(request)
     else request.among = held.requests.add(request)
     return promise
@@ -176,7 +177,7 @@ export class RedisConnection {
 }
 
 function withAdvice (error: RingMQError): RingMQError {
-  if (!/^(MOVED|ASK|CROSSSLOT) /.test(replyOf(error))) return error
+  if (!/^(MOVED|ASK|CROSSSLOT) |^ERR Script attempted to access/.test(replyOf(error))) return error
   const message = `this Redis is a node of a cluster: give RedisStorage the option isCluster: true (${replyOf(error)})`
   return new RingMQError('STORAGE_FAILED', message, { cause: error.cause })
 }

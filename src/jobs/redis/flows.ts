@@ -15,7 +15,8 @@
  * buried descendants in `buried`. A reference to a job is its id, followed by its topic's key prefix. One script makes
  * a change with all that follows from it, so the counts cannot go wrong.
  */
-import { putting, script } from './lua.ts'
+import { checkingIds, putting, script } from './lua.ts'
+import { drawingIds } from './registry.ts'
 import { sweepJobsMax } from '../storage/storage.ts'
 
 /** The memory that a finished job takes without its result. It counts towards the size limit for kept results. */
@@ -187,10 +188,10 @@ end
 /** The Lua function that stores a flow whose root job is in the script's topic. Include `putting` before it. */
 export const puttingFlow = `
 -- Reads the arguments from this index on: the failure policy, the root's unique id or '', and for each job what jobAt
--- reads, and the index of its parent or ''. Returns the id of the root, or of the job that has its unique id.
+-- reads, and the index of its parent or ''. Returns the root's id, or the negated id of the job with its unique id.
 local function putFlow (first, isRun)
   local known = findUnique(ARGV[first + 1])
-  if known then return known end
+  if known then return -known end
   local children = {}
   for i = first + 2, #ARGV, 8 do
     local at, id, job, body, delay = jobAt(i)
@@ -210,13 +211,13 @@ local function putFlow (first, isRun)
     end
     put(at, id, job, body, delay, parent and '' or ARGV[first + 1])
   end
-  return ARGV[#ARGV - 7]
+  return tonumber(ARGV[#ARGV - 7])
 end
 `
 
 export const flowScripts = {
   /** Returns what `putFlow` does, or 0 if the root's key has another value. */
-  putFlow: script('', putting, puttingFlow, 'return hasOtherValue(#ARGV - 7, ARGV[2]) and 0 or putFlow(1)'),
+  putFlow: script('', drawingIds(3), checkingIds(3), putting, puttingFlow, 'return hasOtherValue(#ARGV - 7, ARGV[2]) and 0 or putFlow(1)'),
 
   /** Returns the statuses of jobs. Each argument is a job's id, followed by the key prefix of its topic. */
   statusesOf: script(

@@ -14,25 +14,24 @@
  *
  * Ids are padded to 16 digits, because Redis sorts members with equal scores as text. A job is in exactly one of the
  * sorted sets, which is its state. Other features add states and keys (flows.ts, control.ts, schedule-scripts.ts).
- * Scripts derive those keys from the topic's key prefix (`base`), so that calls need not send them.
+ * Scripts derive all keys from the topic's key prefix (`base`), so that calls need not send them.
  *
  * A debounced job may have a `place`: the id of the job whose turn it has inherited. No score can put it between two
  * ids, so it is stored just below its priority, in the order of places, and `firstReady` merges the two.
  */
-const keyNames = ['ready', 'delayed', 'reserved', 'buried', 'jobs', 'bodies', 'clock', 'unique']
 
 /**
  * While a slot migrates, Redis starts a script if it has all declared keys, and aborts it halfway at another key that
  * it lacks. Scripts in a cluster therefore declare a key that never exists, and are refused until the migration ends.
  */
-export const keyNamesOf = (isCluster: boolean): readonly string[] => isCluster ? [...keyNames, 'absent'] : keyNames
+export const keyNamesOf = (isCluster: boolean): readonly string[] => isCluster ? ['ready', 'absent'] : ['ready']
 
 const common = `
-local keys = {
-  ready = KEYS[1], delayed = KEYS[2], reserved = KEYS[3], buried = KEYS[4],
-  jobs = KEYS[5], bodies = KEYS[6], clock = KEYS[7], unique = KEYS[8]
-}
 local base = KEYS[1]:sub(1, -6)
+local keys = {
+  ready = KEYS[1], delayed = base .. 'delayed', reserved = base .. 'reserved', buried = base .. 'buried',
+  jobs = base .. 'jobs', bodies = base .. 'bodies', clock = base .. 'clock', unique = base .. 'unique'
+}
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 
@@ -76,6 +75,14 @@ end
 /** Returns a script with the common functions. Without flags, Redis rejects it when its memory is full. */
 export const script = (flags: '' | 'allow-oom' | 'no-writes', ...parts: readonly string[]): string =>
   [flags === '' ? '#!lua' : `#!lua flags=${flags}`, common, ...parts].join('\n')
+
+/** Refuses new jobs if one would overwrite another. @param first  the index of the first job among the arguments */
+export const checkingIds = (first: number): string => `
+for i = ${first}, #ARGV, 8 do
+  if redis.call('HEXISTS', ARGV[i + 1] .. 'jobs', ARGV[i]) == 1 then
+    return redis.error_reply('IDTAKEN the server has lost writes, and has given the id of this job to another')
+  end
+end`
 
 /** The functions that store a new job. */
 export const putting = `

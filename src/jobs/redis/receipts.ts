@@ -77,19 +77,6 @@ if #response == 0 and attempt == '${Attempt.first}' then return response end
 saved = {}
 for i, job in ipairs(response) do saved[i], keep = job[1], math.max(keep, math.min(job[3], ${keepMsMax})) end`
 
-/** @param first  the index of the first job among the arguments */
-const checkingIds = (first: number): string => `
-for i = ${first}, #ARGV, 8 do
-  if redis.call('HEXISTS', ARGV[i + 1] .. 'jobs', ARGV[i]) == 1 then
-    return redis.error_reply('IDTAKEN the server has lost writes, and has given the id of this job to another')
-  end
-end`
-const checks: Readonly<Record<string, string>> = {
-  put: checkingIds(1),
-  putFlow: checkingIds(3),
-  runSchedule: checkingIds(8)
-}
-
 const bodyOf = (lua: string): string => lua.slice(lua.indexOf('\n'))
 
 const withReceipt = (name: string, lua: string): string => `${lua.slice(0, lua.indexOf('\n'))}
@@ -104,7 +91,6 @@ if receipt then
     name === 'claim' ? bodyOf(claimingAgain) : 'return saved'
   } end
 end
-${checks[name] ?? ''}
 local response = attempt == '${Attempt.recall}' and {} or (function () ${bodyOf(lua)}
 end)()
 local saved = response

@@ -1,7 +1,8 @@
 /**
  * Records which topics may have jobs, so that a job can be found by its id. In a cluster, no script can change a topic
  * and this registry together. A put therefore takes a *lease* on its topics before it stores anything, and a topic
- * leaves the registry only if it is empty and its lease has expired.
+ * leaves the registry only if it is empty and its lease has expired. On a single server, a put's own script usually
+ * registers its topics and draws its ids.
  *
  * ```
  *   PREFIX:leases    sorted set of topics by the end of their lease
@@ -30,24 +31,53 @@ local now = redis.call('TIME')[1] * 1000
 `
 /** How many ids are skipped after the server has lost writes. Other programs may have used them. */
 const skippedIds = 1_000_000
-/** Allocates ARGV[1] ids from the counter, the last of KEYS. ARGV[2] is the highest id that this program has seen. */
+/** Allocates ids, and returns the last. `seen` is the highest id that this program has seen. */
 const counting = `
-local last = redis.call('INCRBY', KEYS[#KEYS], ARGV[1])
-local lost = ARGV[1] + ARGV[2] - last
-return lost > 0 and redis.call('INCRBY', KEYS[#KEYS], lost + ${skippedIds}) or last`
-const drawing = `#!lua flags=allow-oom${counting}`
+local function draw (counter, count, seen)
+  local last = redis.call('INCRBY', counter, count)
+  local lost = count + seen - last
+  return lost > 0 and redis.call('INCRBY', counter, lost + ${skippedIds}) or last
+end`
+const drawingLast = `${counting} return draw(KEYS[#KEYS], ARGV[1], ARGV[2])`
+const drawing = `#!lua flags=allow-oom${drawingLast}`
 /** Keeps the topics in ARGV[3..] registered. */
 const leasing = `${header}
 for i = 3, #ARGV do redis.call('ZADD', KEYS[1], now + ${leaseMs}, ARGV[i]) end`
-const leasingAndDrawing = leasing + counting
+const leasingAndDrawing = leasing + drawingLast
 const listing = `#!lua flags=allow-oom
 for _, topic in ipairs(ARGV) do redis.call('SADD', KEYS[1], topic) end`
 const findingExpired = `${header} return redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', now)`
 const endingLease = `${header}
 if tonumber(redis.call('ZSCORE', KEYS[1], ARGV[1]) or 0) <= now then redis.call('ZREM', KEYS[1], ARGV[1]) end`
 
+/** The id of a job that leaves it to its script to draw one. */
+export const undrawn = 0
+
+/**
+ * Begins a script that puts jobs, and takes {@link RedisRegistry.drawingWords} as its last arguments. If the ids are
+ * {@link undrawn}, it draws them and registers the topics. A lease changes only once a second, which spares the log.
+ * @param first  the index of the first job among the arguments
+ */
+export const drawingIds = (first: number): string => `${counting}
+local seen = table.remove(ARGV)
+local prefix = table.remove(ARGV)
+if tonumber(ARGV[${first}]) == ${undrawn} then
+  local count = (#ARGV - ${first - 1}) / 8
+  local id = draw(prefix .. ':ids', count, seen) - count
+  for i = ${first}, #ARGV, 8 do
+    id = id + 1
+    ARGV[i] = string.format('%016d', id)
+    if i == ${first} or ARGV[i + 1] ~= ARGV[i - 7] then
+      local topic = ARGV[i + 1]:sub(#prefix + #':{topic:' + 1, -3)
+      redis.call('ZADD', prefix .. ':leases', time[1] * 1000 + ${leaseMs}, topic)
+      redis.call('SADD', prefix .. ':topics', topic)
+    end
+  end
+end`
+
 export class RedisRegistry {
   readonly #connection: RedisConnection
+  readonly #prefix: string
   readonly #leases: string
   readonly #set: string
   readonly #ids: string
@@ -57,9 +87,19 @@ export class RedisRegistry {
 
   constructor (connection: RedisConnection, prefix: string) {
     this.#connection = connection
+    this.#prefix = prefix
     this.#leases = `${prefix}:leases`
     this.#set = `${prefix}:topics`
     this.#ids = `${prefix}:ids`
+  }
+
+  get drawingWords (): [prefix: string, seen: number] {
+    return [this.#prefix, this.#lastId]
+  }
+
+  /** Notes an id that the server has given out, so that a counter which goes back is noticed. */
+  noteId (id: number): void {
+    this.#lastId = Math.max(this.#lastId, id)
   }
 
   /** Whether a job has ever been put. */
@@ -68,17 +108,17 @@ export class RedisRegistry {
   }
 
   /** Returns ids for new jobs of these topics, and registers the topics in the same round trip. */
-  async newIds (count: number, topics: readonly string[]): Promise<number[]> {
+  async newIds (count: number, topics: readonly string[], skipped = 0): Promise<number[]> {
     const draw = (lua: string, keys: readonly string[], more: readonly string[]): Promise<unknown> =>
       this.#connection.run(
         'change',
         this.#ids,
-        client => client.eval(lua, keys.length, keys, [count, this.#lastId, ...more])
+        client => client.eval(lua, keys.length, keys, [skipped + count, this.#lastId, ...more])
       )
     const [last] = (this.#connection.isCluster
       ? await Promise.all([draw(drawing, [this.#ids], []), this.#lease(topics)])
       : [await draw(leasingAndDrawing, [this.#leases, this.#ids], topics)]) as [number]
-    this.#lastId = Math.max(this.#lastId, last)
+    this.noteId(last)
     const ids: number[] = []
     for (let id = last - count + 1; id <= last; id++) ids.push(id)
     return ids
@@ -90,10 +130,11 @@ export class RedisRegistry {
     topics: readonly string[],
     store: (ids: readonly number[]) => Promise<T>
   ): Promise<T> {
-    return store(ids).catch(async error => {
+    const storeAndRemember = async (ids: readonly number[]): Promise<T> =>
+      (await Promise.all([store(ids), this.remember(topics)]))[0]
+    return (ids[0] === undrawn ? store(ids) : storeAndRemember(ids)).catch(async error => {
       if (!replyOf(error).startsWith('IDTAKEN')) throw error
-      this.#lastId = Math.max(this.#lastId, ids[0]! + skippedIds)
-      return await store(await this.newIds(ids.length, topics))
+      return await storeAndRemember(await this.newIds(ids.length, topics, skippedIds))
     })
   }
 

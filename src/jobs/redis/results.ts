@@ -63,13 +63,15 @@ export class RedisResults {
     return (this.#isUpgraded ||= found === version)
   }
 
-  /** Writes the schema version. Call it before storing a flow, a schedule, or a job with `keep` or a debounce id. */
-  async upgrade (): Promise<void> {
-    if (!this.#isUpgraded) {
-      await this.#topics.request('change', this.#versionKey, (client, key) => client.setnx(key, version))
-    }
-    this.#isUpgraded = true
+  /**
+   * Writes the schema version, unless it is there. Call it before storing a flow, a schedule, or a job with `keep` or a
+   * debounce id.
+   */
+  upgrade (): Promise<unknown> | undefined {
     this.maybeVisit()
+    if (this.#isUpgraded) return undefined
+    const writing = this.#topics.request('change', this.#versionKey, (client, key) => client.setnx(key, version))
+    return writing.then(() => (this.#isUpgraded = true))
   }
 
   async statuses (jobs: readonly PolledJob[]): Promise<StoredStatus[]> {

@@ -174,10 +174,7 @@ export class RedisSchedules {
         ...wordsOf(schedule, { ...schedule, ...afterRun(plan, ids.at(-1)) }),
         ...flowWords(this.#topics, jobs, ids, onChildFailure)
       ]
-      const [result] = await Promise.all([
-        this.#topics.run('runSchedule', schedule.topic, words),
-        registry.remember(topics)
-      ])
+      const result = await this.#topics.run('runSchedule', schedule.topic, words)
       return result === 1 ? ids.at(-1)! : result === keyIsTaken ? 'taken' : 'stale'
     })
   }

@@ -7,7 +7,8 @@ import { searchBounds } from '../../protocol/domain/job-search.ts'
 import { resultsMax } from '../storage/bounds.ts'
 import { controlling, controlScripts } from './control.ts'
 import { finishedJobBytes, finishing, flowScripts } from './flows.ts'
-import { putting, removing, script } from './lua.ts'
+import { checkingIds, putting, removing, script } from './lua.ts'
+import { drawingIds } from './registry.ts'
 import { findingDue, scheduleScripts } from './schedule-scripts.ts'
 import { stallErrors } from '../../protocol/domain/job-stalls.ts'
 import { sweepJobsMax } from '../storage/storage.ts'
@@ -95,11 +96,13 @@ const unlessPaused = "if redis.call('EXISTS', base .. 'paused') == 1 then return
 
 export const scripts = {
   /**
-   * Stores jobs and returns their ids. Each job takes the arguments from `jobWords` and an idempotency key or ''. If
-   * a key has another value, it stores nothing, and returns the index of that job.
+   * Stores jobs and returns their ids, negated for jobs that exist already. Each job takes the arguments from `jobWords`
+   * and an idempotency key or ''. If a key has another value, it stores nothing, and returns the index of that job.
    */
   put: script(
     '',
+    drawingIds(1),
+    checkingIds(1),
     putting,
     `
 for i = 1, #ARGV, 8 do
@@ -117,7 +120,7 @@ for i = 1, #ARGV, 8 do
     ${controlling}
     debounce(at, id, job)
   end
-  ids[#ids + 1] = known or id
+  ids[#ids + 1] = known and -known or tonumber(id)
 end
 return ids
 `
