@@ -8,7 +8,7 @@ import { RingMQError } from '../../client/errors/error.ts'
 import { uploadMsOf } from '../storage/slow-uploads.ts'
 import { keyNamesOf } from './lua.ts'
 import { repeatableScripts } from './receipts.ts'
-import { closedError, type Commands, failure, replyOf, type Request } from './request.ts'
+import { bytesOf, closedError, type Commands, failure, replyOf, type Request } from './request.ts'
 
 interface Client extends Commands {
   readonly stream: { readonly writable: boolean, on(event: 'data', listener: () => void): void }
@@ -146,8 +146,7 @@ export class RedisLink {
 
   /** Measures how long this request takes to reach the server. */
   async uploadMsOf ({ words }: Request, roundTripMs: number): Promise<number> {
-    const bytes = words.reduce((sum: number, word) => sum + (typeof word === 'number' ? 0 : word.length), 0)
-    return await uploadMsOf(bytes, roundTripMs, sample => this.#client.eval('return 0', 0, [], [sample]))
+    return await uploadMsOf(bytesOf(words), roundTripMs, sample => this.#client.eval('return 0', 0, [], [sample]))
   }
 
   async #connect<T> (ask: () => Promise<T>, msMax = Infinity): Promise<T> {

@@ -11,7 +11,7 @@
  * |---|---|
  * | a response is lost, and the job ends and frees its idempotency key | the retry gets the stored response |
  * | the first copy arrives after its retry and later calls | its slot has at least its number, so it does not run |
- * | the response to a claim is lost | the retry gets those of the jobs that are still reserved |
+ * | the response to a claim is lost | the retry gets its outcomes' answers, and the jobs that are still reserved |
  * | none of those jobs is still reserved | a recall ends that claim, and a new one follows |
  * | a claim times out | it keeps its slot until a *recall* has found its jobs, which are then given back |
  * | the server loses its last writes | the receipts are lost with the changes, and the retries run |
@@ -58,7 +58,7 @@ export class Receipts {
 }
 
 /** These scripts only do what is due, so they are harmless at any time. */
-const chores = ['sweep', 'tidy', 'settleSuccessors']
+const chores = ['sweep', 'nextReady', 'tidy']
 const changing: ReadonlySet<string> = new Set(
   Object.entries(scripts).filter(([name, lua]) => !chores.includes(name) && !lua.startsWith('#!lua flags=no-writes'))
     .map(([name]) => name)
@@ -71,11 +71,12 @@ const adding: ReadonlySet<string> = new Set(
 /** Every script that is no read has a receipt. A chore counts as a read, because it can be lost or overtaken. */
 export const kindOf = (name: string): Kind => adding.has(name) ? 'put' : changing.has(name) ? 'change' : 'read'
 
-/** A claim's receipt has only the ids, and lasts as long as the jobs may need it. An idle poll writes none. */
+/** Of its jobs, a claim's receipt has only the ids, and lasts as long as they may need it. An idle poll writes none. */
 const savingClaim = `
-if #response == 0 and attempt == '${Attempt.first}' then return response end
-saved = {}
-for i, job in ipairs(response) do saved[i], keep = job[1], math.max(keep, math.min(job[3], ${keepMsMax})) end`
+if attempt == '${Attempt.recall}' then response = { {}, {} } end
+if #response[1] + #response[2] == 0 and attempt == '${Attempt.first}' then return response end
+saved = { response[1], {} }
+for i, job in ipairs(response[2]) do saved[2][i], keep = job[1], math.max(keep, math.min(job[3], ${keepMsMax})) end`
 
 const bodyOf = (lua: string): string => lua.slice(lua.indexOf('\n'))
 
@@ -91,7 +92,7 @@ if receipt then
     name === 'claim' ? bodyOf(claimingAgain) : 'return saved'
   } end
 end
-local response = attempt == '${Attempt.recall}' and {} or (function () ${bodyOf(lua)}
+local response = attempt ~= '${Attempt.recall}' and (function () ${bodyOf(lua)}
 end)()
 local saved = response
 ${name === 'claim' ? savingClaim : ''}

@@ -4,6 +4,9 @@ import { isCertificateProblem, messageOf } from '../storage/connection-problems.
 
 export type Argument = string | number | Buffer
 
+export const bytesOf = (words: readonly Argument[]): number =>
+  words.reduce((sum: number, word) => sum + (typeof word === 'number' ? 0 : word.length), 0)
+
 /** The ioredis methods that RingMQ calls. Declared here so that users of other storages need not install ioredis. */
 export interface Commands {
   eval(lua: string, keyCount: number, keys: readonly string[], words: readonly Argument[]): Promise<unknown>

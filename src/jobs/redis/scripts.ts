@@ -53,20 +53,20 @@ local function see (ids, bytesLeft, ends)
 end
 `
 
-/** Repeats the response of the script `claim`, from the ids in its receipt. The jobs get their full TTR again. */
+/** Repeats the response of the script `claim`, from its receipt. The jobs get their full TTR again. */
 export const claimingAgain = script(
   '',
   holding,
   `
 local found = {}
-for _, id in ipairs(saved) do
+for _, id in ipairs(saved[2]) do
   local job = load(keys, id)
   if job and isHeld(id, job, ARGV[2]) then
     move(keys, id, job, 'reserved', job.ttr, job.token)
     found[#found + 1] = { ${storedWords} }
   end
 end
-return found
+return { saved[1], found }
 `
 )
 
@@ -92,7 +92,116 @@ local function firstReady (count)
 end
 `
 
-const unlessPaused = "if redis.call('EXISTS', base .. 'paused') == 1 then return {} end"
+const isPaused = "redis.call('EXISTS', base .. 'paused') == 1"
+
+/**
+ * Deletes, buries or releases a job, and returns 1 on success, or 2 if a release has cancelled it. The words are the id,
+ * the token or '', and the new state. The last two are the new count of postponements and the state that the job must
+ * have; each may be ''. In between, `deleted` takes the byte limit for all results, and optionally the result, 1 if
+ * that was dropped, and 1 if the reservation had expired. The other states take the delay, the priority or '', the
+ * attempts to refund, and optionally the error, its stack trace, and the byte limit for all stack traces.
+ */
+const storingOutcome = `local function storeOutcome (words)
+local id, token, state, from = words[1], words[2], words[3], table.remove(words)
+local postponements = tonumber(table.remove(words))
+local job = load(keys, id)
+if not job or not isHeld(id, job, token) or (from ~= '' and from ~= job.state) then return 0 end
+if job.state == 'blocked' and (state ~= 'deleted' or words[7] == '1') then return 0 end
+if state ~= 'deleted' and words[7] then
+  if job.stackOf then removeStack(base, id) end
+  job.error, job.stackOf = words[7], nil
+  if words[8] and (redis.call('GET', base .. 'stackBytes') or 0) + #words[8] <= tonumber(words[9]) then
+    redis.call('HSET', base .. 'stacks', id, words[8])
+    redis.call('INCRBY', base .. 'stackBytes', #words[8])
+    job.stackOf = job.error
+  end
+end
+
+local function moveOn ()
+  job.postponements = postponements or job.postponements
+  if job.state == 'buried' then job.attempts, job.crashes, job.postponements = 0, 0, nil end
+  job.attempts = job.attempts - words[6]
+  job.priority = tonumber(words[5]) or job.priority
+  if job.keepFailed and state == 'buried' then
+    redis.call('ZADD', base .. 'expiring', now + job.keepFailed, id)
+    return move(keys, id, job, state, job.keepFailed)
+  end
+  if job.keepFailed then redis.call('ZREM', base .. 'expiring', id) end
+  local delay = tonumber(words[4])
+  move(keys, id, job, delay > 0 and 'delayed' or state, delay)
+end
+
+if not job.keep then
+  if state == 'deleted' then remove(keys, id, job) else moveOn() end
+  return 1
+end
+
+${finishing}
+if state == 'deleted' and (token ~= '' or words[7] == '1') then
+  local given = words[5] or ''
+  local room = words[4] - ${finishedJobBytes} - #given
+  local result = trim(math.min(${resultsMax - 1}, room / ${finishedJobBytes}), room) and given or ''
+  job.isDropped = words[6] == '1' or result ~= given or nil
+  finish(own, id, job, 'done', result)
+elseif state == 'deleted' or isOrphan(job) then
+  finish(own, id, job, 'cancelled', '')
+elseif state == 'buried' and job.runsAnyway then
+  finish(own, id, job, 'failed', '')
+else
+  if (job.state == 'buried') ~= (state == 'buried') then countBuried(id, job, state == 'buried' and 1 or -1) end
+  moveOn()
+end
+if job.debounce then
+  ${controlling}
+  settle(own, job.debounce)
+end
+local released = state == 'ready' and load(keys, id)
+return state == 'ready' and (not released or released.outcome) and 2 or 1
+end`
+
+/** Makes the jobs ready whose delay or TTR has expired. */
+const makingReady = `
+local timed = { keys.delayed, keys.reserved }
+-- If the clock was set back, clamp deadlines so that no job waits longer than its delay or TTR from now.
+if now < tonumber(redis.call('GET', keys.clock) or 0) then
+  for _, key in ipairs(timed) do
+    for _, id in ipairs(redis.call('ZRANGE', key, 0, -1)) do
+      redis.call('ZADD', key, 'LT', now + load(keys, id).wait, id)
+    end
+  end
+  redis.call('SET', keys.clock, now)
+end
+
+local function finishes ()
+  ${removing}
+  ${finishing}
+  ${controlling}
+  return {
+    makeReady = function (id, job)
+      if isOrphan(job) then return cancel(own, id, job) end
+      move(keys, id, job, 'ready')
+      if job.debounce then settle(own, job.debounce) end
+    end,
+    removeExpired = function ()
+      cancelExpired()
+      settleSome(own.successors)
+      trim(math.huge, math.huge)
+    end
+  }
+end
+
+local left = ${sweepJobsMax}
+for _, key in ipairs(timed) do
+  for _, id in ipairs(redis.call('ZRANGEBYSCORE', key, '-inf', now, 'LIMIT', 0, left)) do
+    local job = load(keys, id)
+    if job.state == 'reserved' then
+      job.crashes = job.crashes + 1
+      job.error = job.progress and ${JSON.stringify(stallErrors.started)} or ${JSON.stringify(stallErrors.expired)}
+    end
+    if job.parent or job.debounce then finishes().makeReady(id, job) else move(keys, id, job, 'ready') end
+    left = left - 1
+  end
+end`
 
 export const scripts = {
   /**
@@ -126,93 +235,35 @@ return ids
 `
   ),
 
-  /** Takes a count. Returns what `firstReady` does, without reserving the jobs. */
-  nextReady: script('no-writes', unlessPaused, ordering, 'return firstReady(ARGV[1])'),
+  /** Takes a count. Makes due jobs ready, and returns what `firstReady` does, without reserving the jobs. */
+  nextReady: script('allow-oom', makingReady, ordering, `return ${isPaused} and {} or firstReady(ARGV[1])`),
 
-  /** Takes a count and a token. Reserves up to that many ready jobs with the token, and returns them. */
+  /**
+   * Stores outcomes, and then reserves ready jobs. Takes a count, which may be 0, and a token. Each outcome follows, as
+   * the number of its words and those words. Returns the outcomes' answers, and up to that many jobs.
+   */
   claim: script(
     'allow-oom',
-    unlessPaused,
-    ordering,
+    holding,
+    removing,
+    storingOutcome,
     `
-local found = {}
+local answers, found, at = {}, {}, 3
+while at <= #ARGV do
+  answers[#answers + 1] = storeOutcome({ unpack(ARGV, at + 1, at + ARGV[at]) })
+  at = at + ARGV[at] + 1
+end
+if ARGV[1] == '0' then return { answers, found } end
+${makingReady}
+if ${isPaused} then return { answers, found } end
+${ordering}
 for i, ready in ipairs(firstReady(ARGV[1])) do
   local id, job = ready[1], load(keys, ready[1])
   job.attempts = job.attempts + 1
   move(keys, id, job, 'reserved', job.ttr, ARGV[2])
   found[i] = { ${storedWords} }
 end
-return found
-`
-  ),
-
-  /**
-   * Deletes, buries or releases a job, and returns 1 on success, or 2 if a release has cancelled it. Takes the id, the
-   * token or '', and the new state. The last two arguments are the new count of postponements and the state that the
-   * job must have; each may be ''. In between, `deleted` takes the byte limit for all results, and optionally the
-   * result, 1 if that was dropped, and 1 if the reservation had expired. The other states take the delay, the priority
-   * or '', the attempts to refund, and optionally the error, its stack trace, and the byte limit for all stack traces.
-   */
-  finish: script(
-    'allow-oom',
-    holding,
-    removing,
-    `
-local id, token, state, from = ARGV[1], ARGV[2], ARGV[3], table.remove(ARGV)
-local postponements = tonumber(table.remove(ARGV))
-local job = load(keys, id)
-if not job or not isHeld(id, job, token) or (from ~= '' and from ~= job.state) then return 0 end
-if job.state == 'blocked' and (state ~= 'deleted' or ARGV[7] == '1') then return 0 end
-if state ~= 'deleted' and ARGV[7] then
-  if job.stackOf then removeStack(base, id) end
-  job.error, job.stackOf = ARGV[7], nil
-  if ARGV[8] and (redis.call('GET', base .. 'stackBytes') or 0) + #ARGV[8] <= tonumber(ARGV[9]) then
-    redis.call('HSET', base .. 'stacks', id, ARGV[8])
-    redis.call('INCRBY', base .. 'stackBytes', #ARGV[8])
-    job.stackOf = job.error
-  end
-end
-
-local function moveOn ()
-  job.postponements = postponements or job.postponements
-  if job.state == 'buried' then job.attempts, job.crashes, job.postponements = 0, 0, nil end
-  job.attempts = job.attempts - ARGV[6]
-  job.priority = tonumber(ARGV[5]) or job.priority
-  if job.keepFailed and state == 'buried' then
-    redis.call('ZADD', base .. 'expiring', now + job.keepFailed, id)
-    return move(keys, id, job, state, job.keepFailed)
-  end
-  if job.keepFailed then redis.call('ZREM', base .. 'expiring', id) end
-  local delay = tonumber(ARGV[4])
-  move(keys, id, job, delay > 0 and 'delayed' or state, delay)
-end
-
-if not job.keep then
-  if state == 'deleted' then remove(keys, id, job) else moveOn() end
-  return 1
-end
-
-${finishing}
-if state == 'deleted' and (token ~= '' or ARGV[7] == '1') then
-  local given = ARGV[5] or ''
-  local room = ARGV[4] - ${finishedJobBytes} - #given
-  local result = trim(math.min(${resultsMax - 1}, room / ${finishedJobBytes}), room) and given or ''
-  job.isDropped = ARGV[6] == '1' or result ~= given or nil
-  finish(own, id, job, 'done', result)
-elseif state == 'deleted' or isOrphan(job) then
-  finish(own, id, job, 'cancelled', '')
-elseif state == 'buried' and job.runsAnyway then
-  finish(own, id, job, 'failed', '')
-else
-  if (job.state == 'buried') ~= (state == 'buried') then countBuried(id, job, state == 'buried' and 1 or -1) end
-  moveOn()
-end
-if job.debounce then
-  ${controlling}
-  settle(own, job.debounce)
-end
-local released = state == 'ready' and load(keys, id)
-return state == 'ready' and (not released or released.outcome) and 2 or 1
+return { answers, found }
 `
   ),
 
@@ -232,37 +283,9 @@ return 1
   /** Makes due jobs ready. Returns the milliseconds to the next deadline or scheduled run, or a {@link Swept}. */
   sweep: script(
     'allow-oom',
+    makingReady,
     `
-local timed = { keys.delayed, keys.reserved }
--- If the clock was set back, clamp deadlines so that no job waits longer than its delay or TTR from now.
-if now < tonumber(redis.call('GET', keys.clock) or 0) then
-  for _, key in ipairs(timed) do
-    for _, id in ipairs(redis.call('ZRANGE', key, 0, -1)) do
-      redis.call('ZADD', key, 'LT', now + load(keys, id).wait, id)
-    end
-  end
-  redis.call('SET', keys.clock, now)
-end
-
-local function finishes ()
-  ${removing}
-  ${finishing}
-  ${controlling}
-  return {
-    makeReady = function (id, job)
-      if isOrphan(job) then return cancel(own, id, job) end
-      move(keys, id, job, 'ready')
-      if job.debounce then settle(own, job.debounce) end
-    end,
-    removeExpired = function ()
-      cancelExpired()
-      settleSome(own.successors)
-      trim(math.huge, math.huge)
-    end
-  }
-end
-
-local left, next = ${sweepJobsMax}, ${Swept.nothingWaits}
+local next = ${Swept.nothingWaits}
 local function awaitFirst (key)
   local first = redis.call('ZRANGE', key, 0, 0, 'WITHSCORES')[2]
   if not first then return end
@@ -270,17 +293,6 @@ local function awaitFirst (key)
   next = next < 0 and wait or math.min(next, wait)
 end
 
-for _, key in ipairs(timed) do
-  for _, id in ipairs(redis.call('ZRANGEBYSCORE', key, '-inf', now, 'LIMIT', 0, left)) do
-    local job = load(keys, id)
-    if job.state == 'reserved' then
-      job.crashes = job.crashes + 1
-      job.error = job.progress and ${JSON.stringify(stallErrors.started)} or ${JSON.stringify(stallErrors.expired)}
-    end
-    if job.parent or job.debounce then finishes().makeReady(id, job) else move(keys, id, job, 'ready') end
-    left = left - 1
-  end
-end
 local hasMore = redis.call('EXISTS', base .. 'finished', base .. 'due', base .. 'expiring', base .. 'successors') > 0
 if hasMore then finishes().removeExpired() end
 for _, key in ipairs(timed) do awaitFirst(key) end

@@ -8,7 +8,9 @@ import type { Argument, Commands, Kind } from './request.ts'
 import type { scripts } from './scripts.ts'
 
 export type ScriptName = keyof typeof scripts
-export type Recall = () => Promise<unknown>
+/** The response of the script `claim`. */
+export type Claimed = readonly [answers: number[], jobs: unknown[][]]
+export type Recall = () => Promise<Claimed>
 /** ioredis defines a method for each script, and a `…Buffer` variant that returns raw bytes. */
 type Scripts = Record<string, (keys: readonly string[], words: readonly Argument[]) => Promise<unknown>>
 
@@ -60,17 +62,17 @@ export class RedisTopics {
     const call = this.#receipts.begin()
     const end = (isLost: boolean): void => {
       if (onLost === undefined || !isLost) return this.#receipts.end(call)
-      let found: unknown
+      let found: Claimed | undefined
       onLost(async () => {
         if (found !== undefined) return found
-        found = await this.#runOnce(call, name, base, words, Attempt.recall)
+        found = await this.#runOnce(call, name, base, words, Attempt.recall) as Claimed
         this.#receipts.end(call)
         return found
       })
     }
     const response = this.#runOnce(call, name, base, words)
     response.then(
-      found => end(call.sends > 1 && Array.isArray(found) && found.length === 0),
+      found => end(call.sends > 1 && onLost !== undefined && (found as Claimed)[1].length === 0),
       error => end(call.sends > 0 && isRetriable(error))
     )
     return response
