@@ -1,6 +1,7 @@
 /** The sequences that could break a Redis storage that runs one script for a put, and one for outcomes and a claim. */
 import { Redis } from 'ioredis'
 import t, { type Test } from 'tap'
+import { timingOf } from '../../src/client/schedule-timing.ts'
 import { JobQueue, RedisStorage, Task } from '../../src/jobs/index.ts'
 import type { Outcome } from '../../src/jobs/storage/storage.ts'
 import { OutageProxy } from '../support/outage-proxy.ts'
@@ -123,6 +124,25 @@ t.test('a due job with a better priority goes first, without a sweep', { skip },
     await server.age('ringmq', hourMs)
     t.match(await storage.claim(topics, 1, 'token'), [{ id }])
   }
+})
+
+t.test('a job that becomes due between a claim and its sweep is not slept over', { skip }, async t => {
+  const { server, storage } = await start(t)
+  await storage.put([newJob('a', { delayMs: hourMs })])
+  t.same(await storage.claim(['a'], 1, 'token'), [])
+  await server.age('ringmq', hourMs)
+  t.equal(await storage.sweep(['a']), 0)
+})
+
+t.test('a schedule runs although every claim is full', { skip }, async t => {
+  const { storage } = await start(t)
+  await storage.setSchedule({ name: 'report', timing: timingOf({ every: '1s' }, 'jobs'), job: newJob('a') })
+  await storage.put(jobsOf(1))
+  await until(async () => {
+    const [job] = await storage.claim(['a'], 1, 'token')
+    await storage.finish(job!, 'token', { to: 'ready', delayMs: 0 })
+    return (await storage.first('a', 'ready', 2)).length === 2
+  })
 })
 
 t.test('the counter of ids goes back: no job is overwritten, and no known id is used again', { skip }, async t => {

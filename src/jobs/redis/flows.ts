@@ -217,7 +217,14 @@ end
 
 export const flowScripts = {
   /** Returns what `putFlow` does, or 0 if the root's key has another value. */
-  putFlow: script('', drawingIds(3), checkingIds(3), putting, puttingFlow, 'return hasOtherValue(#ARGV - 7, ARGV[2]) and 0 or putFlow(1)'),
+  putFlow: script(
+    '',
+    drawingIds(3),
+    checkingIds(3),
+    putting,
+    puttingFlow,
+    'return hasOtherValue(#ARGV - 7, ARGV[2]) and 0 or putFlow(1)'
+  ),
 
   /** Returns the statuses of jobs. Each argument is a job's id, followed by the key prefix of its topic. */
   statusesOf: script(

@@ -1,4 +1,4 @@
-/** Collects each topic's outcomes during one turn of the event loop, so that they share a script with its next claim. */
+/** Collects each topic's outcomes of one event loop turn, so that they share a script with its next claim. */
 import { TurnBatch } from '../queue/turn-batch.ts'
 import { type Argument, bytesOf } from './request.ts'
 import type { Claimed, Recall, RedisTopics } from './topics.ts'

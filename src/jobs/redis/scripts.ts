@@ -95,8 +95,8 @@ end
 const isPaused = "redis.call('EXISTS', base .. 'paused') == 1"
 
 /**
- * Deletes, buries or releases a job, and returns 1 on success, or 2 if a release has cancelled it. The words are the id,
- * the token or '', and the new state. The last two are the new count of postponements and the state that the job must
+ * Deletes, buries or releases a job, and returns 1 on success, or 2 if a release has cancelled it. Takes the id, the
+ * token or '', and the new state. The last two words are the new count of postponements and the state that the job must
  * have; each may be ''. In between, `deleted` takes the byte limit for all results, and optionally the result, 1 if
  * that was dropped, and 1 if the reservation had expired. The other states take the delay, the priority or '', the
  * attempts to refund, and optionally the error, its stack trace, and the byte limit for all stack traces.
@@ -159,7 +159,7 @@ local released = state == 'ready' and load(keys, id)
 return state == 'ready' and (not released or released.outcome) and 2 or 1
 end`
 
-/** Makes the jobs ready whose delay or TTR has expired. */
+/** Makes the jobs ready whose delay or TTR has expired, and counts them down in `left`. */
 const makingReady = `
 local timed = { keys.delayed, keys.reserved }
 -- If the clock was set back, clamp deadlines so that no job waits longer than its delay or TTR from now.
@@ -205,7 +205,7 @@ end`
 
 export const scripts = {
   /**
-   * Stores jobs and returns their ids, negated for jobs that exist already. Each job takes the arguments from `jobWords`
+   * Stores jobs and returns their ids, negated for those that exist. Each job takes the arguments from `jobWords`
    * and an idempotency key or ''. If a key has another value, it stores nothing, and returns the index of that job.
    */
   put: script(
@@ -285,7 +285,8 @@ return 1
     'allow-oom',
     makingReady,
     `
-local next = ${Swept.nothingWaits}
+-- A sweep follows a claim, so a job that has become due in between needs another one.
+local next = left < ${sweepJobsMax} and 0 or ${Swept.nothingWaits}
 local function awaitFirst (key)
   local first = redis.call('ZRANGE', key, 0, 0, 'WITHSCORES')[2]
   if not first then return end
