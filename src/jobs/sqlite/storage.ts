@@ -6,6 +6,7 @@ import { expandHome } from '../../config/home-path.ts'
 import type { Duration, Size } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import { checkedBytes, checkedTimeout, checkOptions } from '../queue/arguments.ts'
+import { noteSweepFailure } from '../queue/sweeps.ts'
 import { expiredOutcome } from '../storage/fair-claim.ts'
 import { cancel, checkKeys, childrenOf, inTopic, isFinished, settle, statusOf } from '../storage/flow-rules.ts'
 import type { SQLiteDriver } from './connection.ts'
@@ -73,6 +74,8 @@ export class SQLiteStorage implements JobStorage {
   readonly marksStarts = true
   /** @internal */
   readonly hasKeyLimits = true
+  /** @internal */
+  readonly claimsWithOutcomes = true
   readonly #bytesMax: number
   readonly #file: SQLiteFile
   readonly #jobs: SQLiteJobs
@@ -135,6 +138,12 @@ export class SQLiteStorage implements JobStorage {
         ? this.#limits.claim(topics, count, token)
         : this.#jobs.claim(topics, count, token)
     })
+  }
+
+  /** The sweep shares the transaction too, so that a due job with a better priority goes first. @internal */
+  claimAfter (topic: string, count: number, token: string): Promise<StoredJob[]> {
+    this.sweep([topic]).catch(noteSweepFailure)
+    return this.claim([topic], count, token)
   }
 
   async finish (job: JobKey, token: string | undefined, outcome: Outcome, onCancelled?: () => void): Promise<boolean> {
