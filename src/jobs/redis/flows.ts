@@ -15,8 +15,8 @@
  * buried descendants in `buried`. A reference to a job is its id, followed by its topic's key prefix. One script makes
  * a change with all that follows from it, so the counts cannot go wrong.
  */
-import { checkingIds, putting, script } from './lua.ts'
-import { drawingIds } from './registry.ts'
+import { checkingIds, drawingIds } from './ids.ts'
+import { putting, script } from './lua.ts'
 import { sweepJobsMax } from '../storage/storage.ts'
 
 /** The memory that a finished job takes without its result. It counts towards the size limit for kept results. */

@@ -76,14 +76,6 @@ end
 export const script = (flags: '' | 'allow-oom' | 'no-writes', ...parts: readonly string[]): string =>
   [flags === '' ? '#!lua' : `#!lua flags=${flags}`, common, ...parts].join('\n')
 
-/** Refuses new jobs if one would overwrite another. @param first  the index of the first job among the arguments */
-export const checkingIds = (first: number): string => `
-for i = ${first}, #ARGV, 8 do
-  if redis.call('HEXISTS', ARGV[i + 1] .. 'jobs', ARGV[i]) == 1 then
-    return redis.error_reply('IDTAKEN the server has lost writes, and has given the id of this job to another')
-  end
-end`
-
 /** The functions that store a new job. */
 export const putting = `
 -- Returns the id of the job or the result that has this unique id.

@@ -19,25 +19,15 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import type { RedisConnection } from './connection.ts'
+import { counting, leaseMs, skippedIds, undrawn } from './ids.ts'
 import { replyOf } from './request.ts'
 
-/** How long a topic stays registered after a `put` call. This leaves the call ample time to store its jobs. */
-const leaseMs = 60_000
 const renewalMs = 10_000
 
 /** Workers must go on when Redis is out of memory, so even simple commands run as scripts with `allow-oom`. */
 const header = `#!lua flags=allow-oom
 local now = redis.call('TIME')[1] * 1000
 `
-/** How many ids are skipped after the server has lost writes. Other programs may have used them. */
-const skippedIds = 1_000_000
-/** Allocates ids, and returns the last. `seen` is the highest id that this program has seen. */
-const counting = `
-local function draw (counter, count, seen)
-  local last = redis.call('INCRBY', counter, count)
-  local lost = count + seen - last
-  return lost > 0 and redis.call('INCRBY', counter, lost + ${skippedIds}) or last
-end`
 const drawingLast = `${counting} return draw(KEYS[#KEYS], ARGV[1], ARGV[2])`
 const drawing = `#!lua flags=allow-oom${drawingLast}`
 /** Keeps the topics in ARGV[3..] registered. */
@@ -49,31 +39,6 @@ for _, topic in ipairs(ARGV) do redis.call('SADD', KEYS[1], topic) end`
 const findingExpired = `${header} return redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', now)`
 const endingLease = `${header}
 if tonumber(redis.call('ZSCORE', KEYS[1], ARGV[1]) or 0) <= now then redis.call('ZREM', KEYS[1], ARGV[1]) end`
-
-/** The id of a job that leaves it to its script to draw one. */
-export const undrawn = 0
-
-/**
- * Begins a script that puts jobs, and takes {@link RedisRegistry.drawingWords} as its last arguments. If the ids are
- * {@link undrawn}, it draws them and registers the topics. A lease changes only once a second, which spares the log.
- * @param first  the index of the first job among the arguments
- */
-export const drawingIds = (first: number): string => `${counting}
-local seen = table.remove(ARGV)
-local prefix = table.remove(ARGV)
-if tonumber(ARGV[${first}]) == ${undrawn} then
-  local count = (#ARGV - ${first - 1}) / 8
-  local id = draw(prefix .. ':ids', count, seen) - count
-  for i = ${first}, #ARGV, 8 do
-    id = id + 1
-    ARGV[i] = string.format('%016d', id)
-    if i == ${first} or ARGV[i + 1] ~= ARGV[i - 7] then
-      local topic = ARGV[i + 1]:sub(#prefix + #':{topic:' + 1, -3)
-      redis.call('ZADD', prefix .. ':leases', time[1] * 1000 + ${leaseMs}, topic)
-      redis.call('SADD', prefix .. ':topics', topic)
-    end
-  end
-end`
 
 export class RedisRegistry {
   readonly #connection: RedisConnection

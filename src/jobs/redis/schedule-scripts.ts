@@ -15,7 +15,8 @@ import { schedulesMax } from '../../protocol/domain/schedules/timing.ts'
 import { dueRanges, hidingOffsetMs } from '../schedules/rows.ts'
 import { sweepStepsMax } from '../schedules/ticking.ts'
 import { puttingFlow, referring } from './flows.ts'
-import { checkingIds, putting, script } from './lua.ts'
+import { checkingIds } from './ids.ts'
+import { putting, script } from './lua.ts'
 
 /** The Lua functions that return the ids of the schedules that are due, and the time of the next run or nil. */
 export const findingDue = `
