@@ -16,7 +16,7 @@ const deleted: Outcome = { to: 'deleted' }
 const hourMs = 3_600_000
 
 /** Only `storage` is behind the proxy, unless the server is a cluster. */
-async function start (t: Test, { isCluster = false, timeout = '2m' } = {}) {
+async function start (t: Test, { isCluster = false, timeout = 120_000 } = {}) {
   const proxy = await OutageProxy.open(t)
   const server = await RedisServer.start(t, { isCluster, announcedPort: proxy.port })
   proxy.targetPort = server.port
@@ -89,7 +89,7 @@ t.test('the lost claim had found nothing: its outcome keeps its answer, and a ne
 })
 
 t.test('an outcome and its claim time out: a recall gives back the job, and the outcome stays', { skip }, async t => {
-  const { proxy, storage, other, untilCount } = await start(t, { timeout: '3s' })
+  const { proxy, storage, other, untilCount } = await start(t, { timeout: 3000 })
   await storage.put(jobsOf(2))
   const [job] = await storage.claim(['a'], 1, 'old')
   proxy.dropResponses()
