@@ -8,6 +8,7 @@
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { Job } from '../job.ts'
 import type { QueueCore } from './queue-core.ts'
+import { reads } from './relations.ts'
 import type { Outcome } from '../storage/storage.ts'
 import { TurnBatch } from './turn-batch.ts'
 
@@ -35,6 +36,14 @@ export class NextJobs {
     const { storage, workers } = this.#core
     if (storage.claimsWithOutcomes !== true || workers.isDrained(job.topic)) return undefined
     return this.#batch.add({ job, outcome })
+  }
+
+  /** Gives a job back if this queue is just cancelling it, or pausing or limiting its tube, as a listener may. */
+  async unlessAffected (job: Job | undefined): Promise<Job | undefined> {
+    const calls = job && this.#core.endOf(reads.start(job))
+    if (calls === undefined) return job
+    await Promise.all([this.#core.releaseJob(job!), calls])
+    return undefined
   }
 
   async #claim (ended: readonly Ended[]): Promise<Job[]> {

@@ -48,6 +48,8 @@ export const changes = {
 
 export const reads = {
   job: (id: number): Relations => ({ after: [id] }),
+  /** What may keep a reserved job from starting. */
+  start: ({ id, topic }: JobKey): Relations => ({ after: [id, setting(topic)] }),
   /** What a handler has left unawaited, before its task ends the job. */
   handler: (id: number): Relations => ({ after: [id], mayEnd: true }),
   key: (topic: string, key: string): Relations => ({

@@ -163,3 +163,27 @@ t.test('a lone worker retries a job at once, before the next one', async t => {
   await drained()
   t.same(runs, [0, 1, 1, 2])
 })
+
+t.test('a `completed` listener pauses the tube: the next job does not start', async t => {
+  const { task, queue, topic, ids, runs } = await backlog(t, 3)
+  const paused = Promise.withResolvers<void>()
+  task.on('completed', () => paused.resolve(queue.pause(topic))).start()
+  await paused.promise
+  await until(async () => (await queue.stats(topic)).reserved === 0)
+  t.same(runs, [0])
+  t.match(await queue.peek(ids[1]!), { state: 'ready', attempts: 0 })
+})
+
+t.test('a `completed` listener cancels the next job: it does not start', async t => {
+  const { task, queue, ids, runs, drained } = await backlog(t, 3)
+  task.on('completed', ({ value }) => value === 0 && queue.cancel(ids[1]!)).start()
+  await drained()
+  t.same(runs, [0, 2])
+})
+
+t.test('with `crashRetries: 0`, no job is reserved while a listener runs', async t => {
+  const { task, requests, drained } = await backlog(t, 2, { crashRetries: 0 })
+  task.start()
+  await drained()
+  t.same(requests.slice(0, 4), ['jobReserve', 'jobFinish', 'jobReserve', 'jobFinish'])
+})
