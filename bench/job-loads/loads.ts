@@ -115,25 +115,35 @@ async function paced (count: number, put: (mark: number) => Promise<unknown>): P
   }
 }
 
+/** A storage that polls would need minutes for a turn of calls between two programs. */
+const callsMsMax = 2000
+
 /** Callers wait for each job's result. A parent adds up the results of its children. */
-const results = (callers: number, children = 0) => async ({ count, tube, connect, measure }: Turn): Promise<void> => {
-  const [caller, worker] = [await connect(), await connect()]
-  const leaves = children === 0 ? undefined : { tube: `${tube}-leaves`, count: children }
-  const serve = async (tube: string, handler: Work['handler']): Promise<void> =>
-    (await worker.prepare(tube, { concurrency: callers, handler, onCompleted: nothing }))()
-  await serve(leaves?.tube ?? tube, ({ mark }) => mark)
-  if (leaves !== undefined) {
-    await serve(tube, async (_, run) => (await run.childResults() as number[]).reduce((a, b) => a + b))
+const results =
+  (callers: number, { children = 0, isApart = false } = {}) =>
+  async ({ count, tube, connect, measure }: Turn): Promise<void> => {
+    const caller = await connect()
+    const worker = isApart ? await connect() : caller
+    const leaves = children === 0 ? undefined : { tube: `${tube}-leaves`, count: children }
+    const serve = async (tube: string, handler: Work['handler']): Promise<void> =>
+      (await worker.prepare(tube, { concurrency: callers, handler, onCompleted: nothing }))()
+    await serve(leaves?.tube ?? tube, ({ mark }) => mark)
+    if (leaves !== undefined) {
+      await serve(tube, async (_, run) => (await run.childResults() as number[]).reduce((a, b) => a + b))
+    }
+    const call = async (mark: number): Promise<void> => {
+      if (await caller.call(tube, valueOf(mark), leaves) !== mark * (children || 1)) {
+        throw new Error('a result is wrong')
+      }
+    }
+    await call(0)
+    await measure(async () => {
+      const endMs = performance.now() + (isApart ? callsMsMax : Infinity)
+      let made = 0
+      await calls(count, callers, async () => performance.now() < endMs && await call(made++))
+      return made * (children + 1)
+    })
   }
-  const call = async (mark: number): Promise<void> => {
-    if (await caller.call(tube, valueOf(mark), leaves) !== mark * (children || 1)) throw new Error('a result is wrong')
-  }
-  await call(0)
-  await measure(async () => {
-    await calls(count, callers, call)
-    return count * (children + 1)
-  })
-}
 
 async function schedules ({ count, tube, connect, measure }: Turn): Promise<void> {
   const client = await connect()
@@ -164,8 +174,13 @@ export const loads: Readonly<Record<string, Load>> = {
   paced: { about: '200 jobs a second', count: 500, run: stream(10, 100, paced) },
   large: { about: 'bodies of 100 KB', count: 1000, run: stream(10, 100_000, (count, put) => calls(count, 10, put)) },
   retries: { about: 'every job fails once', count: 4000, run: backlog({ concurrency: 10, handler: failOnce }) },
+  'call-apart': {
+    about: 'a put and a wait for its result, with the worker on another connection',
+    count: 1000,
+    run: results(1, { isApart: true })
+  },
   results: { about: '64 waits for results at a time', count: 6000, run: results(many) },
-  flows: { about: 'parents with four children', count: 1200, run: results(many, childCount) },
+  flows: { about: 'parents with four children', count: 1200, run: results(many, { children: childCount }) },
   delays: {
     about: 'delayed jobs',
     count: 8000,

@@ -174,3 +174,17 @@ t.test('a put does not overtake one that draws its ids first', { skip }, async t
     t.same(second, [{ id: first[1]!.id, isNew: false }])
   }
 })
+
+t.test('the plain puts of one turn share a script, and no later call overtakes them', { skip }, async t => {
+  const { storage, scriptsOf } = await start(t)
+  const put = async (options = {}): Promise<number> => (await storage.put([newJob('a', options)]))[0]!
+  t.equal(
+    await scriptsOf(async () => await Promise.all(Array.from({ length: 10 }, () => put()))),
+    2,
+    'the first goes at once'
+  )
+  const ids = await Promise.all([put(), put(), put({ uniqueId: 'key' }), put(), put()])
+  t.same(ids, [11, 12, 13, 14, 15])
+  const [, , claimed] = await Promise.all([put(), put(), storage.claim(['a'], 100, 'token')])
+  t.equal(claimed.length, 17)
+})
