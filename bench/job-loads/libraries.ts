@@ -149,7 +149,9 @@ async function bullmq ({ port }: Target): Promise<Client> {
           }), { ...options, ...limiter, concurrency, autorun: false }))
       worker.on('completed', onCompleted)
       await worker.waitUntilReady()
-      return () => void worker.run()
+      return () => {
+        worker.run()
+      }
     },
     close: async () => {
       for (const opened of parts.values()) await opened.close()

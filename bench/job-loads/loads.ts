@@ -1,5 +1,6 @@
 /** The loads of `npm run bench job-loads`. Each checks that every job has run as often as it should. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { until } from '../../test/support/until.ts'
 import type { Client, PutOptions, Run, Value, Work } from './libraries.ts'
 
 export interface Turn {
@@ -153,7 +154,7 @@ async function schedules ({ count, tube, connect, measure }: Turn): Promise<void
   await calls(count, many, mark => client.schedule(tube, `${tube}-${mark}`, valueOf(mark)))
   await measure(async () => {
     const before = runs
-    while (runs - before < 3 * count) await sleep(20)
+    await until(() => runs - before >= 3 * count)
     return runs - before
   })
 }

@@ -16,6 +16,9 @@ export const everydayCases = [
   ...['restart-first', 'kill-first', 'read-wide-first']
 ]
 
+/** The loads of jobs that are also published beside a Redis that syncs only each second. */
+export const everysecLoads = ['drain-1', 'drain-10', 'put-serial']
+
 interface Part {
   readonly command: string
   readonly commit: string

@@ -11,7 +11,7 @@ import { availableParallelism } from 'node:os'
 import { basename, join } from 'node:path'
 import { projectRoot } from '../../test/support/folders.ts'
 import { benchOptions, currentCommit, machine, settleDisk } from '../harness.ts'
-import { everydayCases, resultsFile, roundsMin, savePart } from './results.ts'
+import { everydayCases, everysecLoads, resultsFile, roundsMin, savePart } from './results.ts'
 import { readRounds, roundsVariable } from './rounds.ts'
 
 const { names, rounds, smoke, out = join(projectRoot, 'bench/out') } = benchOptions()
@@ -30,7 +30,7 @@ const commands: Readonly<Record<string, string>> = {
   start: 'startup --rows startup --servers ringmq,kafka',
   jobs: 'jobs --rows cycle --share 0.5',
   'job-loads': 'job-loads --share 0.6',
-  'job-loads-everysec': 'job-loads --rows drain-1,drain-10,put-serial --servers bullmq-everysec,ringmq --share 0.6',
+  'job-loads-everysec': `job-loads --rows ${everysecLoads.join()} --servers bullmq-everysec,ringmq --share 0.6`,
   delayed: 'delayed --rows lateness-10k --share 0.5',
   share: 'share cpu --rows 1KiB',
   clients: 'sdk --rows keyed-16',

@@ -33,7 +33,7 @@ async function backlog (
       return request.next?.length > 0 ? tamper(request, sendNow) : sendNow(request)
     }
   })
-  const task = new Task<number>(queue, { topic, handler: value => void runs.push(value), ...options })
+  const task = new Task<number>(queue, { topic, handler: value => runs.push(value), ...options })
   const ids = await task.putBatch(Array.from({ length: count }, (_, value) => ({ value })))
   const drained = async (): Promise<void> => {
     await until(async () => Object.values(await queue.stats(topic)).every(count => count === 0))
@@ -101,7 +101,7 @@ for (const [name, tamper] of Object.entries(failures)) {
 
 t.test('the outcome fails for good, but the claim succeeds: the new job is given back as unstarted', async t => {
   const attempts: number[] = []
-  const handler = (_: number, { job }: any): void => void attempts.push(job.attempts)
+  const handler = (_: number, { job }: any): number => attempts.push(job.attempts)
   const refuse = once(async (request, send) => ({
     ...await send({ ...request, jobs: [] }),
     jobs: [{ errorCode: ErrorCode.INVALID_REQUEST }]

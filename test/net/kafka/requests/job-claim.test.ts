@@ -42,7 +42,7 @@ t.test('the wait ends, and a job that comes all the same stays reserved: a repea
 
 t.test('a client leaves before the response to its outcomes: the claims that came with them are abandoned', async t => {
   const told: AnyMessage[] = []
-  const kit = await NetworkKit.open(t, { topics: [jobs], react: message => void told.push(message) })
+  const kit = await NetworkKit.open(t, { topics: [jobs], react: message => told.push(message) })
   const client = await kit.connect(t)
   const next = [{ tube: 'a', limit: 1, token: 8, afterId: 1, mustFollow: false }]
   const rejected = t.rejects(client.call(jobFinish, 1, { jobs: [{ id: 1, token: 7, to: 'deleted' }], next }), /closed/)
