@@ -7,10 +7,17 @@ export interface RandomSource {
   uint32(): number
 }
 
+/** Numbers are drawn in bulk, because a call for hundreds costs hardly more than a call for one. */
+const drawn = new Uint32Array(256)
+let drawnCount = 0
+
 /** The random source for production. It uses the global `crypto`, which Node loads only on first use. */
 export const cryptoRandom: RandomSource = {
   next: () => Math.random(),
-  uint32: () => crypto.getRandomValues(new Uint32Array(1))[0]!
+  uint32: () => {
+    if (drawnCount === 0) drawnCount = crypto.getRandomValues(drawn).length
+    return drawn[--drawnCount]!
+  }
 }
 
 /** Returns a small, fast generator (sfc32) that gives the same numbers for the same seed on every machine. */

@@ -4,6 +4,7 @@
  * second pool. It never waits again after that, so partly read bodies cannot block each other for good.
  */
 import type { IncomingMessage } from 'node:http'
+import { arrivedBody } from '../base/arrived-body.ts'
 import { SharedPool } from '../base/shared-pool.ts'
 import { bodyBytesMax } from '../security/delegation.ts'
 import { heapBytes, type Holder, MemoryPool } from './memory-pool.ts'
@@ -33,6 +34,9 @@ export class RequestBodies {
    * @returns undefined if the body is not wanted, exceeds the limit for all bodies, or has waited too long
    */
   async read (request: IncomingMessage, holder: Holder, isWanted: boolean): Promise<Buffer | undefined> {
+    if (isWanted && request.complete && request.readableLength <= shortBodyBytes) {
+      return arrivedBody(request) ?? Buffer.alloc(0)
+    }
     const { caller: { principal }, signal } = holder
     /** 0 if the body is chunked. */
     const declaredBytes = Number(request.headers['content-length'] ?? 0)

@@ -66,9 +66,9 @@ export class ConsoleServer {
     const delegation = header === undefined ? undefined : readDelegation(String(header))
     const refusal = this.#permits.take(delegation?.caller, mayWait(request), signal)
     const holder = { caller: delegation?.caller ?? { principal: '' }, signal }
-    const body = await this.#bodies.read(request, holder, refusal === undefined)
     // The requests of one turn start together, so that the SDK sends them as one batch, which the broker syncs once.
     await (this.#turnEnd ??= setImmediate().then(() => (this.#turnEnd = undefined)))
+    const body = signal.aborted ? undefined : await this.#bodies.read(request, holder, refusal === undefined)
     if (signal.aborted) return
     if (body === undefined) return refuse(response, refusal ?? 'too many large requests are open on this broker; retry')
     if (delegation !== undefined) {

@@ -3,7 +3,9 @@ import { once } from 'node:events'
 import net from 'node:net'
 import { text } from 'node:stream/consumers'
 import { setImmediate } from 'node:timers/promises'
+import { Hono } from 'hono'
 import t, { type Test } from 'tap'
+import type { RouteEnv } from '../../src/console/route-context.ts'
 import { ConsoleServer } from '../../src/console/server.ts'
 import { ConsoleGate } from '../../src/net/http/console/console-gate.ts'
 import { consoleLimits, ConsoleProcess, leanStartBytes } from '../../src/net/http/console/console-process.ts'
@@ -88,6 +90,27 @@ t.test('a connection serves many requests, also pipelined ones, in order', async
   const responses = await everything(client)
   t.same(Array.from(responses.matchAll(/"bytes":(\d+)/g), ([, size]) => Number(size)), sizes)
   t.match(responses, /\{"status":"ok"\}\n$/, 'a page for monitoring is still the last response')
+})
+
+t.test('requests that end together leave their connections to the console for the next ones', async t => {
+  const [socket, count] = [newLocalSocket(), 64]
+  const waiting: Array<() => void> = []
+  const api = new Hono<RouteEnv>().post('*', async c => {
+    await new Promise<void>(resolve => {
+      if (waiting.push(resolve) === count) { for (const end of waiting.splice(0)) end() }
+    })
+    return c.text('done')
+  })
+  const inner = new ConsoleServer({ ...echoApps, api }, socket.key)
+  const listener = await listenLocally(socket, accepted => inner.accept(accepted.resume()))
+  t.teardown(() => listener.close())
+  let connections = 0
+  listener.on('connection', () => connections++)
+  const { address } = await openGate(t, socket)
+  for (let round = 0; round < 2; round++) {
+    await Promise.all(Array.from({ length: count }, () => send(address, '/api/put', { method: 'POST', body: 'a' })))
+  }
+  t.equal(connections, count)
 })
 
 t.test('HEAD, HTTP/1.0, an offered upgrade, and a visit to the root', async t => {

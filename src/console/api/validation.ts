@@ -54,13 +54,13 @@ function adapted (place: string, declared: Typed | undefined, value: unknown): u
   if (schema.entries === undefined && schema.type !== 'record') return value
   // valibot would take a list for an object whose fields are numbered.
   if (Array.isArray(value) && value.length > 0) throw invalid(`${place}: expected an object, not a list`)
-  return Object.fromEntries(
-    Object.entries(value).flatMap(([name, given]) => {
-      if (droppedNames.includes(name)) throw invalid(`${place}.${name}: this name is not allowed`)
-      const field = fieldOf(schema, name)
-      return given === null && isUnsetByNull(field) ? [] : [[name, adapted(`${place}.${name}`, field, given)]]
-    })
-  )
+  const fields: Record<string, unknown> = {}
+  for (const [name, given] of Object.entries(value)) {
+    if (droppedNames.includes(name)) throw invalid(`${place}.${name}: this name is not allowed`)
+    const field = fieldOf(schema, name)
+    if (given !== null || !isUnsetByNull(field)) fields[name] = adapted(`${place}.${name}`, field, given)
+  }
+  return fields
 }
 
 /** A missing list without a default means "all", whereas Go writes null for a list with nothing in it. */

@@ -86,15 +86,17 @@ const parsed = (allowed: string, parse: (value: string | number) => number | und
   )
 
 /** A schema for a duration such as `30s`. A string without a unit is rejected as ambiguous, except for 0. */
-export const duration = (limit = '3650d', limitText = limit, quantity?: Quantity) =>
-  parsed(
+export const duration = (limit = '3650d', limitText = limit, quantity?: Quantity) => {
+  const limitMs = parseDurationWithUnit(limit)!
+  return parsed(
     `a duration with a unit, such as 30s, 30m or 1h; at most ${limitText}`,
     value => {
       const ms = parseDurationWithUnit(value)
-      return ms !== undefined && ms <= parseDurationWithUnit(limit)! ? ms : undefined
+      return ms !== undefined && ms <= limitMs ? ms : undefined
     },
     quantity
   )
+}
 
 export const byteRate = parsed('bytes per second, as a number or with a unit, such as 50MB', parseByteRate)
 

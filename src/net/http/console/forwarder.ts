@@ -1,6 +1,8 @@
-/** Streams requests to the console's process, and its responses back. Neither is ever held in memory as a whole. */
+/** Streams requests to the console's process, and its responses back. Only a short body is held as a whole. */
 import type { Agent, IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import net from 'node:net'
+import { arrivedBody } from '../../../base/arrived-body.ts'
+import { realTimers } from '../../../base/host/real-timers.ts'
 import {
   bodyBytesMax,
   type Delegation,
@@ -19,6 +21,8 @@ const http = process.getBuiltinModule('node:http')
 const bodyMsMax = 120_000
 /** An idle keep-alive connection to the console's process is closed after this long. */
 const spareMs = 5000
+/** Requests that share a sync end together, and each new connection is passed on by the main thread, which is dear. */
+const spareCountMax = 256
 
 const hopByHop = new Set(
   ['connection', 'keep-alive', 'proxy-connection', 'te', 'trailer', 'transfer-encoding', 'upgrade']
@@ -58,7 +62,7 @@ export class Forwarder {
       override createConnection (): net.Socket {
         return net.connect(socket.address).setNoDelay(true)
       }
-    }({ keepAlive: true, maxFreeSockets: 16, timeout: spareMs })
+    }({ keepAlive: true, maxFreeSockets: spareCountMax, timeout: spareMs })
   }
 
   /**
@@ -82,23 +86,34 @@ export class Forwarder {
     }
     upstream.on('error', () => fail(unreachable)).on('response', reply => {
       response.writeHead(reply.statusCode!, without(hopByHop, reply.headers, { ...delegation && apiHeaders }))
-      // Send the headers of a streamed response at once, because its first event may take a long time.
-      if (reply.headers['content-length'] === undefined) response.flushHeaders()
-      reply.on('error', () => fail(unreachable)).pipe(response)
+      reply.on('error', () => fail(unreachable))
+      // By the next tick, the parser has got the body that came with the headers.
+      realTimers.nextTick(() => {
+        if (reply.complete) return response.end(arrivedBody(reply))
+        // Send the headers of a streamed response at once, because its first event may take a long time.
+        if (reply.headers['content-length'] === undefined) response.flushHeaders()
+        return reply.pipe(response)
+      })
     })
     response.once('close', () => {
       if (!response.writableFinished) upstream.destroy()
     })
 
+    if (exchange.expectsContinue) response.writeContinue()
+    // Once the body has arrived, the API's long polls and streams enforce their own time limits.
+    const responseMsMax = delegation === undefined ? bodyMsMax : Infinity
+    if (request.complete) {
+      stream.limit(responseMsMax)
+      upstream.end(arrivedBody(request))
+      return fail
+    }
     let bodyBytes = 0
     stream.limit(bodyMsMax)
-    if (exchange.expectsContinue) response.writeContinue()
     request.on('data', (chunk: Buffer) => {
       bodyBytes += chunk.length
       if (bodyBytes > bodyBytesMax) fail(tooLarge(bodyBytesMax))
     }).on('end', () => {
-      // The body has arrived, so lift the timeout. The API's long polls and streams enforce their own time limits.
-      if (delegation !== undefined && !hasFailed) stream.limit(Infinity)
+      if (!hasFailed) stream.limit(responseMsMax)
     }).pipe(upstream)
     return fail
   }
