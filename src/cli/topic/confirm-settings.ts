@@ -21,5 +21,11 @@ export async function confirmSettings (
   )
   if (risky.length === 0) return
   const values = risky.map(name => `${name}=${changes[name] ?? 'its default'}`).join(' and ')
-  await confirm(session, flags, `delete the messages that topic ${topic} does not keep with ${values}, read or not`)
+  await confirm(
+    session,
+    flags,
+    `delete the messages that topic ${topic} does not keep with ${values}, read or not. They go only with their ` +
+      'whole file, once its last write is older than retention.ms or newer files hold retention.bytes. To free the ' +
+      'space at once, delete all of them with topic delete-records --before latest'
+  )
 }

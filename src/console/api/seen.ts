@@ -29,6 +29,7 @@ const meanings = new Map(Object.entries({
   fingerprint: 'the user has other grants or schedules',
   topics: 'the plan moves other topics',
   total: 'the rebalance has other moves',
+  bytesPerSecond: 'the throttle is different',
   from: 'the partition has other replicas',
   to: 'the move has another target',
   leader: 'the partition has another leader'

@@ -40,7 +40,8 @@ t.test('a command that may destroy unread data asks first', needsLinux, async t 
   const questions = {
     'topic delete orders': `On ${broker.address}, this will delete topic orders`,
     'topic delete-records orders --before 2': 'up to 2 messages in 1 partition',
-    'topic alter orders --set retention.ms=1s': 'does not keep with retention.ms=1000',
+    'topic alter orders --set retention.ms=1s':
+      'does not keep with retention.ms=1000, read or not. They go only with their whole file',
     'jobs empty mail --state ready': 'every ready job of tube mail',
     'dlq drop --topic orders --all': 'all dead letters of orders for group g',
     'group delete g': 'make group g forget'

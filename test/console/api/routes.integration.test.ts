@@ -578,6 +578,8 @@ t.test('a broker shows its threads, disk and settings', async t => {
   t.match(details.settings.find(({ value }: any) => value === dataDir), { source: 'startBroker' })
   t.match((await api('POST /cluster/rebalance', { throttle: 1000 })).json, { executed: true, bytes: 0 })
   t.match((await api('POST /cluster/rebalance', { replicas: 3 })).json, { status: 409, detail: /as many brokers/ })
+  t.same(await ok('PUT /cluster/throttle', { bytesPerSecond: '1MB' }), { bytesPerSecond: 0 }, 'nothing is moving')
+  t.same(await ok('GET /cluster/throttle'), { bytesPerSecond: 0 })
   t.match((await api('DELETE /cluster/rebalance')).json, { status: 409, detail: /no rebalance is running/ })
   t.match((await api('GET /cluster/placement')).json, { rebalance: { left: 0 } })
   t.match((await api('POST /brokers/99/admit')).json, { status: 404 })

@@ -40,6 +40,7 @@ const details: Readonly<Record<string, Details>> = {
   'POST /topics': { body: { name: `${blue}-created` } },
   'DELETE /topics/:topic': { spoils: true },
   'PATCH /topics/:topic/settings': { body: { 'retention.ms': '3650d' } },
+  'PUT /cluster/throttle': { body: { bytesPerSecond: 0 } },
   'PATCH /cluster/defaults': { body: { 'segment.jitter.ms': '1' } },
   'POST /topics/:topic/partitions': { spoils: true, body: { total: 3, force: true } },
   'POST /topics/:topic/truncate': { body: { below: 'end' } },

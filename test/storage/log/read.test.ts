@@ -429,6 +429,21 @@ t.test('retention by bytes and time', async t => {
   t.same([again.log.logStartOffset, again.log.logEndOffset], [host.log.logEndOffset, host.log.logEndOffset])
 })
 
+t.test('a segment above a lowered size limit goes once the newer ones hold the limit', async t => {
+  const { host } = await filled(new BlockPool(2048, 1024), { segmentBytesMax: 1 << 20, retentionMs: -1 })
+  const end = host.log.logEndOffset
+  host.log.configure({ ...host.log.config, segmentBytesMax: 5000, retentionBytes: 5000 })
+  const starts: number[] = []
+  for (let batches = 0; batches < 2; batches++) {
+    host.append(batchOf(1, 3000, 20_000, 'n'))
+    await host.flush()
+    host.log.applyRetention(0, host)
+    await host.settle(() => host.idle)
+    starts.push(host.log.logStartOffset)
+  }
+  t.same(starts, [0, end])
+})
+
 t.test('pieces of a file come one behind the other, and what is not there is 0', async t => {
   const { host, reader } = await filled(new BlockPool(2048, 1024), { segmentBytesMax: 1 << 20 })
   const plan = { ...host.log.readStored(0 as Offset, 0, host.log.highWatermark)!, memory: undefined }

@@ -6,7 +6,7 @@ import { send } from '../../console/http-kit.ts'
 import { openSecuredBroker, securityFolder } from '../../security/kit.ts'
 import { freePort } from '../../support/ports.ts'
 import { until } from '../../support/until.ts'
-import { needsChromium, openBrowser, Tab } from './kit.ts'
+import { needsChromium, openBrowser, phone, Tab } from './kit.ts'
 import { startProvider } from './provider.ts'
 
 t.test('users with few rights', { ...needsChromium, timeout: 600_000 }, async t => {
@@ -112,6 +112,48 @@ t.test('users with few rights', { ...needsChromium, timeout: 600_000 }, async t 
       team.page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
     ])
     t.equal(requests, before)
+  })
+
+  await t.test('a retry that is not due puts a group behind by nothing, also for a user without Read', async t => {
+    await admin.createTopic({ name: 'mails', partitions: 1 })
+    await client.producer().send({ topic: 'mails', value: 'a' })
+    await using failing = client.retryingConsumer({ group: 'mailer', topics: ['mails'], backOff: '1h', onError () {} })
+    failing.forEach(() => Promise.reject(new Error('down'))).catch(() => {})
+    const seen = async () => (await get('/groups/mailer?count=true', `watcher:${password}`)).json
+    await until(async () => {
+      const group = await seen()
+      return group.failures?.retries === 1 && group.unread?.count === 0
+    })
+    const { lagSeconds, isAgeEstimated } = await seen()
+    t.same([lagSeconds, isAgeEstimated], [0, undefined])
+  })
+
+  await t.test('a consumer is refused before it confirms a redrive, and is told of an ACL that denies', async t => {
+    const principal = 'User:billing'
+    await admin.setUser('billing', { password })
+    await admin.createAcls([
+      ...aclsOfRole('retrying-consumer', { principal, topic: group.topics, group: [group.group] }),
+      ...aclsOfRole('monitor', { principal }),
+      { principal, resourceType: 'Topic', resourceName: 'shop-orders.', patternType: 'prefixed', operation: 'Read' },
+      { principal, resourceType: 'Topic', resourceName: 'mails', operation: 'Read', permission: 'deny' }
+    ])
+    const tab = await Tab.open(t, browser, origin)
+    tab.expectError(/status of 403/)
+    await tab.logIn('billing', password)
+    await tab.open('/ui/dead-letters', /^Redrive all/)
+    await t.resolves(tab.action.getByText(/Write on .*transactional/i).waitFor())
+    t.ok(await tab.control('Redrive', tab.action).isDisabled())
+    await tab.visit('/ui/topics/mails')
+    const text = await tab.page.getByRole('main').innerText()
+    t.match(text, 'which an ACL denies to User:billing')
+    t.notMatch(text, /can grant|found in/)
+  })
+
+  await t.test('a tap anywhere in a row of Audit opens its entry', async t => {
+    const tab = await Tab.open(t, browser, origin, phone)
+    await tab.logIn('admin', folder.adminPassword, '/ui/access/audit')
+    await tab.page.getByRole('cell').first().tap()
+    await t.resolves(tab.page.getByRole('heading', { name: 'Audit entry' }).waitFor())
   })
 
   await t.test("Audit says what it covers, and a quota's alert leads to the quota", async t => {

@@ -6,7 +6,7 @@ import { type AsyncChoice, DeadLetterBox } from '../../../client/retries/dead-le
 import { choiceOf } from '../../../client/retries/dead-letters.ts'
 import type { DeadLetter } from '../../../client/retries/failed-message.ts'
 import { findDeadLetters } from '../../../client/retries/find-dead-letters.ts'
-import { type RetryNames, retryNames, retryOf } from '../../../client/retries/retry-names.ts'
+import { type RetryNames, retryNames, retryOf, settlementIdOf } from '../../../client/retries/retry-names.ts'
 import { TypedKey } from '../../schemas/typed-key.ts'
 import { contentOf } from '../../schemas/wire.ts'
 import { messageMemory, settlementMemory, unpackedBytesMax } from '../../memory-pool.ts'
@@ -96,7 +96,12 @@ export const deadLetterRoutes = [
       const [partition, offset] = placeOf(letter)
       return (limits === undefined || offset < (limits.get(partition) ?? 0)) && await passes(letter)
     }
-    const box = new DeadLetterBox(context.dependencies, await find(context, params))
+    const names = await find(context, params)
+    // A preview only reads, and must not promise what the caller may not do.
+    await explainDenial(context, 'Write', 'topic', names.deadLetters)
+    await explainDenial(context, 'Write', 'transactionalId', settlementIdOf(names))
+    if (params.action === 'redrive') await explainDenial(context, 'Write', 'topic', names.retries)
+    const box = new DeadLetterBox(context.dependencies, names)
     const preview = async () => {
       const ends = new Map<number, number>()
       let count = 0

@@ -231,6 +231,29 @@ export const cancelRebalance = endpoint({
   query: { seen: seen("the rebalance's `total`") }
 })
 
+const throttle = v.object({
+  bytesPerSecond: doc(v.number(), 'What a broker may send or receive for moves; 0 for no limit.')
+})
+
+export const getThrottle = endpoint({
+  method: 'GET',
+  path: '/cluster/throttle',
+  summary: 'Show the throttle of all moves',
+  right: 'Describe on the cluster',
+  response: throttle
+})
+
+export const setThrottle = endpoint({
+  method: 'PUT',
+  path: '/cluster/throttle',
+  summary: 'Change the throttle of all moves, and nothing else',
+  description: 'A throttle ends with the last move, so the response has 0 if nothing is moving.',
+  right: 'Alter on the cluster',
+  query: { seen: seen('`bytesPerSecond`') },
+  body: v.strictObject({ bytesPerSecond: doc(byteRate, 'A rate such as 50MB. 0 removes the limit.') }),
+  response: throttle
+})
+
 const listedMove = v.object({
   ...move.entries,
   progress: doc(known, 'The share of the bytes that the new replicas have, from 0 to 1.'),

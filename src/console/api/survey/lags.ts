@@ -76,6 +76,8 @@ export async function countUnread (survey: Survey, { topics }: Logs, lags: reado
     // A share group has finished some of the offsets, and it is not known which of those hold messages.
     const isUnsure = accuracy === 'exact' && lag.lag! < offsets && count < offsets
     lag.unread = { count: Math.min(count, lag.lag!), accuracy: isUnsure ? 'at-most' : accuracy }
+    // A caller without Read cannot look for the oldest message, but knows now that there is none.
+    if (count === 0 && accuracy !== 'estimate') lag.lagSeconds ??= 0
   }
 }
 

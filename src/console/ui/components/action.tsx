@@ -195,8 +195,9 @@ export function MissingRight ({ right }: { right: Right }): VNode | null {
   const { data, isGranted } = useRight(right)
   if (data === undefined || isGranted) return null
   const resource = right.resourceType === 'Cluster' ? 'the cluster' : `${right.resourceType} “${right.resourceName}”`
+  const remedy = data.acls[0]?.permission === 'deny' ? 'An ACL denies' : 'An administrator can grant'
   return <Notice tone='warning' title='You lack a right.'>
-    This needs {right.operation} on {resource}. An administrator can grant it to {data.principal} under Access.
+    This needs {right.operation} on {resource}. {remedy} it to {data.principal} under Access.
   </Notice>
 }
 

@@ -62,6 +62,8 @@ export interface TableProps<Row> {
   /** Returns the text of a row that is matched against the search box (the URL's `filter` parameter). */
   readonly textOf?: (row: Row) => string
   readonly empty?: ComponentChildren
+  /** Runs at a click anywhere in a row. For the keyboard, one of its cells must be a button. */
+  readonly onOpen?: (row: Row) => void
 }
 
 /** The style sheet gives every row this height. */
@@ -76,7 +78,7 @@ export const isNarrow = (): boolean => matchMedia('(width < 820px)').matches
 export const noMatch = <Empty icon='search' title='Nothing matches the filter'>Shorten or clear it.</Empty>
 
 export function Table<Row> (props: TableProps<Row>): VNode {
-  const { label, keyOf, textOf } = props
+  const { label, keyOf, textOf, onOpen } = props
   const columns = props.columns.filter(column => column !== false)
   const [sort, setSort] = useState(props.sort ?? '')
   const { query } = useAddress()
@@ -106,7 +108,7 @@ export function Table<Row> (props: TableProps<Row>): VNode {
       <tbody>
         {spacer(start)}
         {rows.slice(start, end).map((row, index) =>
-          <tr key={keyOf(row)} aria-rowindex={start + index + 2}>
+          <tr key={keyOf(row)} aria-rowindex={start + index + 2} onClick={onOpen && (() => onOpen(row))}>
             {columns.map(column => {
               const content = column.cell === undefined ? column.value?.(row) : column.cell(row)
               const title = typeof content === 'string' && content.length > 20 ? content : undefined

@@ -14,7 +14,7 @@ const needs: ReadonlyArray<[path: RegExp, operation: Acl['operation'], on: Kind]
   [/^audit$/, 'Alter', 'cluster'],
   [/^(?:quotas|cluster\/defaults)$/, 'DescribeConfigs', 'cluster'],
   [
-    /^(?:users(?:\/.+)?|acls|alerts|connections|traffic|moves|cluster|cluster\/placement|brokers(?:\/\d+)?)$/,
+    /^(?:users(?:\/.+)?|acls|alerts|connections|traffic|moves|cluster(?:\/placement|\/throttle)?|brokers(?:\/\d+)?)$/,
     'Describe',
     'cluster'
   ],
@@ -28,19 +28,29 @@ const implying: Partial<Record<Acl['operation'], readonly string[]>> = {
   DescribeConfigs: ['AlterConfigs']
 }
 
-/** Where it is in doubt, it says yes and leaves the decision to the brokers. */
-export function mayHave (me: Me, operation: Acl['operation'], kind: Kind, given = 'kafka-cluster'): boolean {
+function hasAcl (
+  me: Me,
+  permission: Acl['permission'],
+  operation: Acl['operation'],
+  kind: Kind,
+  given = 'kafka-cluster'
+): boolean {
   const name = kind === 'tube' ? `:tube:${given}` : given
-  const has = (permission: string, operations: readonly string[], starCounts: boolean): boolean =>
-    me.acls.some(({ resourceName, ...acl }) =>
-      acl.resourceType === types[kind] && acl.permission === permission && operations.includes(acl.operation) &&
-      (acl.patternType === 'prefixed'
-        ? name.startsWith(resourceName)
-        : resourceName === name || (resourceName === '*' && starCounts))
-    )
+  const operations = ['All', operation, ...permission === 'allow' ? implying[operation] ?? [] : []]
   // The topic `*` includes tubes until all brokers are upgraded.
-  return !me.isRestricted || (!has('deny', ['All', operation], kind !== 'tube') &&
-    (me.aclsOmitted > 0 || has('allow', ['All', operation, ...implying[operation] ?? []], true)))
+  const starCounts = permission === 'allow' || kind !== 'tube'
+  return me.acls.some(({ resourceName, ...acl }) =>
+    acl.resourceType === types[kind] && acl.permission === permission && operations.includes(acl.operation) &&
+    (acl.patternType === 'prefixed'
+      ? name.startsWith(resourceName)
+      : resourceName === name || (resourceName === '*' && starCounts))
+  )
+}
+
+/** Where it is in doubt, it says yes and leaves the decision to the brokers. */
+export function mayHave (me: Me, operation: Acl['operation'], kind: Kind, name?: string): boolean {
+  return !me.isRestricted ||
+    (!hasAcl(me, 'deny', operation, kind, name) && (me.aclsOmitted > 0 || hasAcl(me, 'allow', operation, kind, name)))
 }
 
 const deniedMax = 100
@@ -58,7 +68,8 @@ export function knownDenial (call: Call): string | undefined {
   const name = segment && nameOf(segment)
   if (pattern === undefined || mayHave(me, operation!, kind!, name)) return denied.get(urlOf(call))
   const resource = name === undefined ? kind : `${kind} ${name}`
-  return `this needs ${operation} on the ${resource}, which an administrator can grant to ${me.principal}`
+  const remedy = hasAcl(me, 'deny', operation!, kind!, name) ? 'an ACL denies' : 'an administrator can grant'
+  return `this needs ${operation} on the ${resource}, which ${remedy} to ${me.principal}`
 }
 
 /** Learns from a response. */

@@ -41,7 +41,8 @@ export function usePreview<Data> (call: Call<Data> | undefined, round: number): 
         .then(data => ({ data }), (error: unknown) => ({ problem: Problem.from(error) }))
       if (controller.signal.aborted) return
       setLoaded({ ...next, key })
-      if (next.problem !== undefined) timer = setTimeout(load, refreshMs)
+      // Each denial would add an entry to the audit log.
+      if (next.problem !== undefined && next.problem.status !== 403) timer = setTimeout(load, refreshMs)
     }
     load()
     return () => {

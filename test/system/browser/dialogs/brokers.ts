@@ -103,6 +103,28 @@ export const cases: readonly Case[] = [{
     t.same(placed, planned)
   }
 }, {
+  dialog: 'brokers/throttle ChangeThrottle',
+  title: 'changes only the throttle, and none that it did not show',
+  async run (t, scene) {
+    const [{ tab }, [a, b]] = [scene, await idsOf(scene)]
+    await pile(scene, 'unbalanced', a!)
+    await crawl(scene, 'slow', a!, b!)
+    await tab.open(`/ui/brokers/${a}`, 'Change throttle')
+    await tab.fill({ Throttle: String(4 / 1024) })
+    await adminOf(scene).rebalance({ bytesPerSecond: 2048 })
+    t.match(await tab.confirmChanged('Change throttle'), /Current throttle\s+2 KiB/)
+    await tab.submit('Change throttle')
+    t.equal(await tab.page.getByRole('status').innerText(), 'Moves are throttled to 4 KiB per second.')
+    t.has(await adminOf(scene).rebalance({}), { total: 1, left: 1, bytesPerSecond: 4096 })
+    await tab.open('/ui/brokers', 'Change throttle')
+    await tab.fill({ Throttle: '0' })
+    await tab.confirm('Change throttle')
+    t.equal(await tab.page.getByRole('status').innerText(), 'Moves are not throttled.')
+    await until(async () => (await adminOf(scene).rebalance({})).left === 0)
+    t.same((await scene.client.admin().getTopicInfo('slow')).partitions[0]!.replicas, [b], 'the move has gone on')
+    for (const topic of ['unbalanced', 'slow']) await scene.client.admin().deleteTopic(topic)
+  }
+}, {
   dialog: 'brokers/placement CancelRebalance',
   title: 'cancels no moves that it did not count',
   async run (t, scene) {
@@ -127,6 +149,7 @@ export const cases: readonly Case[] = [{
     await tab.open(`/ui/brokers/${added}`, 'Drain')
     await crawl(scene, 'crawl', added!, a!)
     t.match(await tab.confirmChanged('Drain'), 'crawl')
+    await t.resolves(tab.action.getByText('Moves are throttled to').waitFor(), 'it names the throttle')
     await tab.confirm('Drain')
     t.equal(await tab.page.getByRole('status').innerText(), '1 partition will move.')
   }

@@ -96,6 +96,7 @@ export const cases: readonly Case[] = [{
     await tab.fill({ Value: '1h' })
     await tab.previewed()
     t.match(await tab.action.innerText(), `up to ${offset}`)
+    t.match(await tab.action.innerText(), 'only with their whole file')
     await client.admin().alterTopic(topic, { 'cleanup.policy': 'compact,delete' })
     t.match(await tab.confirmChanged('Save'), 'cleanup.policy has changed')
   }

@@ -33,6 +33,7 @@ export function Audit (): VNode {
             // Entries have no id, so the key is the position from the oldest, which newer entries do not change.
             rows={items.map((entry, index) => ({ ...entry, key: items.length - index }))}
             keyOf={entry => entry.key}
+            onOpen={entry => openDialog(<Entry entry={entry} />)}
             textOf={entry => `${entry.principal} ${entry.host} ${entry.outcome} ${describe(entry)}`}
             empty={
               <Empty icon='shield' title='No recent entries'>
@@ -59,7 +60,7 @@ export function Audit (): VNode {
               {
                 title: 'Event',
                 cell: entry =>
-                  <button type='button' class='plain' onClick={() => openDialog(<Entry entry={entry} />)}>
+                  <button type='button' class='plain'>
                     <span class='wrapped'>{describe(entry)}</span>
                   </button>
               }

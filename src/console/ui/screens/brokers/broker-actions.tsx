@@ -6,6 +6,7 @@ import { Notice } from '../../components/basics.tsx'
 import { type Column, Table } from '../../components/table.tsx'
 import { api, link, seen } from '../../state/api.ts'
 import { bytes, count, plural, sum } from '../../text/format.ts'
+import { CurrentThrottle } from './throttle.tsx'
 
 export const moveColumns: ReadonlyArray<Column<Move>> = [
   { title: 'Topic', value: move => move.topic },
@@ -34,6 +35,7 @@ export const movesOf = ({ moves }: Plan) => moves.map(move => ({ ...move, from: 
 export function PlannedMoves ({ moves, hiddenPartitions }: Plan): VNode {
   return <>
     <HiddenPartitions hiddenPartitions={hiddenPartitions} />
+    <CurrentThrottle isInDialog />
     {moves.length > 0 && <p>The plan copies {bytes(sum(moves, move => move.bytes))}.</p>}
     <Table<Move>
       label='Planned moves'

@@ -12,6 +12,7 @@ import { bytes, count, unknown } from '../../text/format.ts'
 import { brokerPlots } from '../plots.ts'
 import { BrokerActions } from './broker-actions.tsx'
 import { BrokerBadges, Usage } from './broker-list.tsx'
+import { CurrentThrottle } from './throttle.tsx'
 
 export function Broker ({ id, tab = 'load' }: { id: number, tab: string | undefined }): VNode {
   const details = usePolled(api('GET /brokers/:id', { id }))
@@ -26,6 +27,7 @@ export function Broker ({ id, tab = 'load' }: { id: number, tab: string | undefi
     <Loaded from={details}>
       {({ disk, threads, ...broker }) =>
         <>
+          <CurrentThrottle />
           <Stats>
             <Stat label='Leads' note='partitions'>{count(broker.leaders)}</Stat>
             <Stat

@@ -6,10 +6,9 @@ import { Input, numberOf, Row, type Values } from '../../components/fields.tsx'
 import { api, seen } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
 import { useShown } from '../../state/shown.ts'
-import { bytes, count, listed, plural } from '../../text/format.ts'
+import { count, listed, plural } from '../../text/format.ts'
 import { HiddenPartitions, movesOf, movesText, PlannedMoves } from './broker-actions.tsx'
-
-const mib = 2 ** 20
+import { ThrottleInput, ThrottleNotice, throttleOf } from './throttle.tsx'
 
 export function Placement (): VNode | null {
   const { data } = usePolled(api('GET /cluster/placement'))
@@ -23,13 +22,7 @@ export function Placement (): VNode | null {
         action={<Opener dialog={<CancelRebalance opened={rebalance} />}>Cancel rebalance</Opener>}>
         It has {count(rebalance.left)} of {plural(rebalance.total, 'move')} left.
       </Notice>}
-    {rebalance !== null && rebalance.bytesPerSecond > 0 &&
-      <Notice
-        tone='info'
-        title={`Moves are throttled to ${bytes(rebalance.bytesPerSecond)} per second.`}
-        action={<Opener dialog={<Rebalance />}>Change throttle</Opener>}>
-        A rebalance has set this limit. It also slows drains, and lasts until all moves have ended.
-      </Notice>}
+    <ThrottleNotice bytesPerSecond={rebalance?.bytesPerSecond ?? 0} />
     {data.waitingMoves?.map(({ cause, count, text }) =>
       <Notice key={text} tone={cause === 'place' ? 'info' : 'warning'} title={`${plural(count, 'move')} waiting.`}>
         The cluster waits for {text}.
@@ -78,10 +71,7 @@ function CancelRebalance ({ opened }: { opened: { total: number, left: number } 
 }
 
 export function Rebalance ({ replicas }: { replicas?: number }): VNode {
-  const bodyOf = ({ replicas, throttle }: Values) => ({
-    replicas: numberOf(replicas),
-    throttle: throttle === undefined ? undefined : Math.ceil(Number(throttle) * mib)
-  })
+  const bodyOf = (values: Values) => ({ replicas: numberOf(values.replicas), throttle: throttleOf(values) })
   return <Action
     title='Rebalance the cluster'
     submit='Rebalance'
@@ -106,13 +96,7 @@ export function Rebalance ({ replicas }: { replicas?: number }): VNode {
         min={1}
         max={7}
         initial={replicas} />
-      <Input
-        name='throttle'
-        label='Throttle'
-        hint='MiB per second and broker; 0 for none.'
-        type='number'
-        min={0}
-        step='any' />
+      <ThrottleInput />
     </Row>
   </Action>
 }

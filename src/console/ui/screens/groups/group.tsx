@@ -59,7 +59,9 @@ export function Group ({ name, tab = 'progress' }: { name: string, tab: string |
             </Stat>
             <Stat
               label='Behind by'
-              note={group.isAgeEstimated ? 'at least; it may be far more' : 'age of the oldest unread'}
+              note={group.isAgeEstimated && group.lagSeconds !== null
+                ? 'at least; it may be far more'
+                : 'age of the oldest unread'}
               tone={lagTone(group)}>
               {lagAge(group)}
             </Stat>

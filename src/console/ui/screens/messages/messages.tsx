@@ -106,6 +106,7 @@ function Found ({ topic: { name, offsets: stored }, submits }: { topic: TopicDet
   const { messages, scanned, remaining, isRunning, isDone, problem } = progress
   const unjudged = unjudgedIn(progress.gaps)
   const endsEarly = progress.gaps.some(isHidden)
+  if (problem?.status === 403 && scanned === 0) return <Failure problem={problem} />
   const empty = stored === 0
     ? <Empty
       icon='topics'

@@ -21,7 +21,9 @@ export function retentionPreview (name: string, valueOf: (values: Values) => str
           <Notice
             tone='warning'
             title={`This ${items.some(({ offsets }) => offsets !== null) ? 'deletes' : 'may delete'} stored messages.`}>
-            It cannot be undone.
+            It cannot be undone. Messages go only with their whole file, once its last write is older than{' '}
+            <code>retention.ms</code> or newer files hold{' '}
+            <code>retention.bytes</code>. To free the space at once, delete all of them with “Delete messages”.
           </Notice>}
         <Table<RetentionLoss>
           label='Messages that the retention deletes'

@@ -34,6 +34,11 @@ const tabs = {
   acls: 'ACLs'
 }
 
+function sizeNote ({ archive, bytes: localBytes, stored }: TopicDetails): string | undefined {
+  if (archive) return `${bytes(localBytes)} on disk`
+  return stored?.count === 0 && (localBytes ?? 0) > 2 ** 20 ? 'files with delayed or deleted messages' : undefined
+}
+
 export function Topic ({ name, tab = 'messages' }: { name: string, tab: string | undefined }): VNode {
   const details = usePolled(api('GET /topics/:topic', { topic: name, query: { count: true } }))
   return <Page
@@ -51,7 +56,7 @@ export function Topic ({ name, tab = 'messages' }: { name: string, tab: string |
             <Stat label='Messages' note={accuracyNote(topic.stored)}>
               <Count of={topic.stored} />
             </Stat>
-            <Stat label='Size' note={topic.archive && `${bytes(topic.bytes)} on disk`}>{bytes(topic.totalBytes)}</Stat>
+            <Stat label='Size' note={sizeNote(topic)}>{bytes(topic.totalBytes)}</Stat>
             <Stat label='Messages in'>{rate(topic.inRate)}</Stat>
             <Stat label='Partitions × replicas'>
               {count(topic.partitions.length)} × {topic.replicas}
