@@ -25,10 +25,11 @@ function shiftClock (t: Test): Pick<SharedSubject, 'advance' | 'putBack' | 'wall
     if (shiftMs === 0) return await runAt.call(this, name, base, words)
     const lua = scripts[name].replace('local now = ', 'local now = table.remove(ARGV) + ')
     const keys = keyNamesOf(false).map(key => base + key)
+    const drawing = name.startsWith('put') ? this.registry.drawingWords : []
     return await this.request(
       'change',
       base,
-      async (client: any) => await client.evalBuffer(lua, keys.length, keys, words, shiftMs)
+      async (client: any) => await client.evalBuffer(lua, keys.length, keys, words, drawing, shiftMs)
     )
   }
   const advance = async (ms: number): Promise<void> => {

@@ -188,3 +188,46 @@ t.test('the plain puts of one turn share a script, and no later call overtakes t
   const [, , claimed] = await Promise.all([put(), put(), storage.claim(['a'], 100, 'token')])
   t.equal(claimed.length, 17)
 })
+
+t.test('a failover loses a put that was answered while the next was in flight: their ids differ', { skip }, async t => {
+  const { proxy, storage, client } = await start(t)
+  let second: Promise<number[]> | undefined
+  proxy.onRequest = () => {
+    if (second !== undefined) return new Promise(() => {})
+    second = storage.put(jobsOf(2))
+    return undefined
+  }
+  const [lost] = await storage.put(jobsOf(1))
+  await client.flushall()
+  proxy.onRequest = undefined
+  proxy.goAway()
+  proxy.recover()
+  t.ok((await second)![0]! > lost!)
+})
+
+t.test('a large outcome ends every connection: the recall of its claim does not carry it', { skip }, async t => {
+  const { proxy, storage } = await start(t)
+  await storage.put(jobsOf(1))
+  const [job] = await storage.claim(['a'], 1, 'old')
+  proxy.onRequest = (bytes, socket) => {
+    if (bytes.includes('too large')) socket.destroy()
+  }
+  const result = Buffer.from('too large'.repeat(100))
+  await Promise.allSettled([storage.finish(job!, 'old', { to: 'deleted', result }), storage.claim(['a'], 1, 'new')])
+  const sent: Buffer[] = []
+  proxy.onRequest = bytes => {
+    sent.push(bytes)
+  }
+  await until(() => Buffer.concat(sent).includes(' recall\r\n'))
+  t.notOk(Buffer.concat(sent).includes('too large'))
+})
+
+t.test('a schedule runs although every `reserve` times out before its response', { skip }, async t => {
+  const { proxy, other } = await start(t)
+  await using queue = await new JobQueue({ storage: new RedisStorage({ url: `redis://${proxy.address}` }) }).start()
+  await other.setSchedule({ name: 'report', timing: timingOf({ every: '1s' }, 'jobs'), job: newJob('a') })
+  proxy.delay('responses', 10)
+  let job
+  for (let left = 300; left > 0 && job === undefined; left--) job = await queue.reserve('a', { timeout: 0 })
+  if (t.ok(job)) await queue.delete(job!)
+})

@@ -256,8 +256,9 @@ export class WaitingWorkers {
     const topics = [...new Set(groups.flatMap(([worker]) => worker!.topics))]
     const sweeping = this.#storage.sweepsInClaims === true ? undefined : this.#sweep(topics)
     const ttrsMs = await Promise.all(groups.map(async workers => await this.#claimFor(line, workers)))
-    // Only workers that are left without a job need to know when the next one is due.
-    return Math.min(await (sweeping ?? (line.workers.size > 0 ? this.#sweep(topics) : Infinity)), ...ttrsMs)
+    // A short claim needs a sweep even if its workers have left, or a program that only polls would run no schedules.
+    const isShort = line.workers.size > 0 || (this.isAnswered && topics.some(topic => this.isDrained(topic)))
+    return Math.min(await (sweeping ?? (isShort ? this.#sweep(topics) : Infinity)), ...ttrsMs)
   }
 
   async #sweep (topics: readonly string[]): Promise<number> {

@@ -65,7 +65,8 @@ export class RedisTopics {
       let found: Claimed | undefined
       onLost(async () => {
         if (found !== undefined) return found
-        found = await this.#runOnce(call, name, base, words, Attempt.recall) as Claimed
+        // The outcomes stay behind, because their size may be why the claim was lost.
+        found = await this.#runOnce(call, name, base, words.slice(0, 2), Attempt.recall) as Claimed
         this.#receipts.end(call)
         return found
       })
@@ -84,7 +85,9 @@ export class RedisTopics {
       base,
       client => {
         const attempt = as ?? (call.sends++ > 0 ? Attempt.again : Attempt.first)
-        return this.#send(client, name, base, [...words, `${call.text} ${attempt}`])
+        // A retry must know the ids that were given out since the first attempt, because the server may have lost them.
+        const drawing = name === 'put' || name === 'putFlow' ? this.registry.drawingWords : []
+        return this.#send(client, name, base, [...words, ...drawing, `${call.text} ${attempt}`])
       },
       words,
       name === 'extend' // a reservation would expire while its renewal waits
