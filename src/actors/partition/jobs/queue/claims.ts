@@ -350,7 +350,11 @@ export class Claims {
 
   #readableTubes (request: ClaimJobs): readonly string[] {
     if (request.caller === undefined) return request.tubes
-    return request.tubes.filter(tube => this.#options.access.shows(request, Operation.Read, tube))
+    const { access } = this.#options
+    // The gateway has checked the tubes of any other claim, and audited a denial.
+    return request.next === undefined
+      ? request.tubes.filter(tube => access.shows(request, Operation.Read, tube))
+      : request.tubes.filter(tube => access.allows(request, 'jobFinish', Operation.Read, tube))
   }
 
   #mayRead (request: ClaimJobs | ClaimJob, jobs: ReadonlyArray<Pick<ClaimedJob, 'tube'>>): boolean {
