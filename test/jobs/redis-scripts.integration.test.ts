@@ -231,3 +231,35 @@ t.test('a schedule runs although every `reserve` times out before its response',
   for (let left = 300; left > 0 && job === undefined; left--) job = await queue.reserve('a', { timeout: 0 })
   if (t.ok(job)) await queue.delete(job!)
 })
+
+t.test(
+  'a put is refused, and the server recovers before the next arrives: they keep their order',
+  { skip },
+  async t => {
+    const { proxy, storage, client } = await start(t)
+    await storage.put(jobsOf(1))
+    await client.config('SET', 'min-replicas-to-write', 1)
+    proxy.dropResponses()
+    const first = storage.put(jobsOf(2))
+    await until(async () => (await client.info('errorstats')).includes('NOREPLICAS'))
+    await client.config('SET', 'min-replicas-to-write', 0)
+    const second = storage.put(jobsOf(2))
+    await until(async () => (await client.info('errorstats')).includes('TRYAGAIN'))
+    proxy.goAway()
+    proxy.recover()
+    t.same(await Promise.all([first, second]), [[2, 3], [4, 5]])
+  }
+)
+
+t.test("a child's parent is in a damaged topic: the other jobs are still finished and reserved", { skip }, async t => {
+  const { storage, client } = await start(t)
+  await storage.putFlow([{ ...newJob('a', { ttrMs: hourMs }), parent: 1 }, newJob('b')], 'fail')
+  const [plain, last] = await storage.put(jobsOf(2))
+  const [child, job] = await storage.claim(['a'], 2, 'token')
+  t.equal(job!.id, plain)
+  await client.set('ringmq:{topic:b}:jobs', 'no hash')
+  const outcomes = await Promise.allSettled([job!, child!].map(one => storage.finish(one, 'token', deleted)))
+  t.match(outcomes, [{ value: true }, { reason: { code: 'STORAGE_FAILED' } }])
+  await client.zadd('ringmq:{topic:a}:reserved', 0, String(child!.id).padStart(16, '0'))
+  t.ok((await storage.claim(['a'], 2, 'token')).some(({ id }) => id === last))
+})

@@ -16,6 +16,7 @@
  * | a claim times out | it keeps its slot until a *recall* has found its jobs, which are then given back |
  * | the server loses its last writes | the receipts are lost with the changes, and the retries run |
  * | it has then given a put's id to another job of the topic | the put overwrites nothing, and takes a new id |
+ * | a put is refused, and the server recovers before the next | that one misses its receipt, and is refused too |
  * | a claim finds nothing, and its second copy finds jobs | if the first response counts, a recall follows |
  */
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
@@ -28,9 +29,11 @@ export type Attempt = keyof typeof Attempt
 
 export interface Call {
   readonly slot: number
+  readonly sequence: number
   /** The script's last argument, without the {@link Attempt}. */
   readonly text: string
   sends: number
+  hasEnded: boolean
 }
 
 /** How long a delayed request may still arrive after its caller has timed out. */
@@ -49,11 +52,13 @@ export class Receipts {
 
   begin (): Call {
     const slot = this.#freeSlots.pop() ?? this.#slots++
-    return { slot, text: `${this.#prefix} ${slot} ${++this.#sequence}`, sends: 0 }
+    const sequence = ++this.#sequence
+    return { slot, sequence, text: `${this.#prefix} ${slot} ${sequence}`, sends: 0, hasEnded: false }
   }
 
-  end ({ slot }: Call): void {
-    this.#freeSlots.push(slot)
+  end (call: Call): void {
+    call.hasEnded = true
+    this.#freeSlots.push(call.slot)
   }
 }
 
@@ -81,7 +86,8 @@ for i, job in ipairs(response[2]) do saved[2][i], keep = job[1], math.max(keep, 
 const bodyOf = (lua: string): string => lua.slice(lua.indexOf('\n'))
 
 const withReceipt = (name: string, lua: string): string => `${lua.slice(0, lua.indexOf('\n'))}
-local sender, keep, slot, sequence, attempt = table.remove(ARGV):match('(%w+) (%d+) (%d+) (%d+) (%a+)')
+local sender, keep, slot, sequence, attempt, earlierSlot, earlier =
+  table.remove(ARGV):match('(%w+) (%d+) (%d+) (%d+) (%a+) ?(%d*) ?(%d*)')
 local receipts = KEYS[1]:sub(1, -6) .. 'receipts:' .. sender
 local receipt = redis.call('HGET', receipts, slot)
 if receipt then
@@ -91,6 +97,12 @@ if receipt then
   if latest == tonumber(sequence) then redis.call('HSET', receipts, slot, receipt) ${
     name === 'claim' ? bodyOf(claimingAgain) : 'return saved'
   } end
+end
+if earlier ~= '' then
+  local before = redis.call('HGET', receipts, earlierSlot)
+  if not before or cmsgpack.unpack(before) < tonumber(earlier) then
+    return redis.error_reply('TRYAGAIN an earlier put of this program has not been stored')
+  end
 end
 local response = attempt ~= '${Attempt.recall}' and (function () ${bodyOf(lua)}
 end)()

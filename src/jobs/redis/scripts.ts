@@ -254,7 +254,8 @@ while at <= #ARGV do
   at = at + ARGV[at] + 1
 end
 if ARGV[1] == '0' then return { answers, found } end
-${makingReady}
+-- The sweep reports an error in one due job, which must not keep the others from being reserved.
+pcall(function () ${makingReady} end)
 if ${isPaused} then return { answers, found } end
 ${ordering}
 for i, ready in ipairs(firstReady(ARGV[1])) do

@@ -22,6 +22,8 @@ export class RedisTopics {
   readonly registry: RedisRegistry
   readonly #connection: RedisConnection
   readonly #receipts: Receipts
+  /** The latest unanswered put of each topic, which the next must not overtake when it draws its ids. */
+  readonly #lastPuts = new Map<string, Call>()
   /** The keys of the last script, which the next one usually needs too. */
   #last = { base: '', keys: [] as readonly string[] }
 
@@ -60,18 +62,21 @@ export class RedisTopics {
     const kind = kindOf(name)
     if (kind === 'read') return this.#connection.run(kind, base, client => this.#send(client, name, base, words))
     const call = this.#receipts.begin()
+    const earlier = kind === 'put' ? this.#lastPuts.get(base) : undefined
+    if (kind === 'put' && !this.#connection.isCluster) this.#lastPuts.set(base, call)
     const end = (isLost: boolean): void => {
+      if (this.#lastPuts.get(base) === call) this.#lastPuts.delete(base)
       if (onLost === undefined || !isLost) return this.#receipts.end(call)
       let found: Claimed | undefined
       onLost(async () => {
         if (found !== undefined) return found
         // The outcomes stay behind, because their size may be why the claim was lost.
-        found = await this.#runOnce(call, name, base, words.slice(0, 2), Attempt.recall) as Claimed
+        found = await this.#runOnce(call, name, base, words.slice(0, 2), undefined, Attempt.recall) as Claimed
         this.#receipts.end(call)
         return found
       })
     }
-    const response = this.#runOnce(call, name, base, words)
+    const response = this.#runOnce(call, name, base, words, earlier)
     response.then(
       found => end(call.sends > 1 && onLost !== undefined && (found as Claimed)[1].length === 0),
       error => end(call.sends > 0 && isRetriable(error))
@@ -79,7 +84,14 @@ export class RedisTopics {
     return response
   }
 
-  #runOnce (call: Call, name: ScriptName, base: string, words: readonly Argument[], as?: Attempt): Promise<unknown> {
+  #runOnce (
+    call: Call,
+    name: ScriptName,
+    base: string,
+    words: readonly Argument[],
+    earlier: Call | undefined,
+    as?: Attempt
+  ): Promise<unknown> {
     return this.#connection.run(
       kindOf(name),
       base,
@@ -87,7 +99,8 @@ export class RedisTopics {
         const attempt = as ?? (call.sends++ > 0 ? Attempt.again : Attempt.first)
         // A retry must know the ids that were given out since the first attempt, because the server may have lost them.
         const drawing = name === 'put' || name === 'putFlow' ? this.registry.drawingWords : []
-        return this.#send(client, name, base, [...words, ...drawing, `${call.text} ${attempt}`])
+        const follows = earlier?.hasEnded === false ? ` ${earlier.slot} ${earlier.sequence}` : ''
+        return this.#send(client, name, base, [...words, ...drawing, `${call.text} ${attempt}${follows}`])
       },
       words,
       name === 'extend' // a reservation would expire while its renewal waits
