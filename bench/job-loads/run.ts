@@ -1,7 +1,7 @@
 /**
  * `npm run bench job-loads`: each feature of jobs beside BullMQ, through the libraries and with default settings. The
- * servers stay up for a row. After a warm-up they take turns, and a ratio is the median over these rounds. The CPU time
- * is that of the server and the program together.
+ * servers stay up for all rows. After a warm-up they take turns, and a ratio is the median over these rounds. The CPU
+ * time is that of the server and the program together.
  *
  *   --servers A,B   of those below; the ratios are to the first, and the default is bullmq,ringmq,redis
  *   --base COMMIT   the commit of the server `earlier`
@@ -33,7 +33,9 @@ const [share, base, replicas, syncMs] = [
   takeCount('--sync-ms')
 ]
 const { smoke, rounds, rows, servers } = benchOptions()
-const warmUps = smoke ? 0 : 3
+const warmUps = smoke ? 0 : 2
+/** V8 needs some 20,000 requests to compile their path, which the short turns of one row would not give it. */
+const firstWarmUp = ['clients', 'put-64', 'clients', 'drain-1', 'put-serial', 'clients', 'drain-1', 'put-serial']
 
 const serverOf = (library: Target['library'], { port, server, stop }: Subject, root = projectRoot): Server => ({
   target: { library, port, root },
@@ -65,7 +67,9 @@ const starters: Readonly<Record<string, (name: string) => Promise<Server>>> = {
   earlier: async name => await startBrokers(name, checkOut(base ?? 'HEAD'))
 }
 
-async function startContestant (name: string): Promise<{ turn(row: string): Promise<TurnResult> } & AsyncDisposable> {
+async function startContestant (
+  name: string
+): Promise<{ turn(row: string): Promise<TurnResult> } & Pick<Server, 'stop'>> {
   const { stop, ...server } = await starters[name]!(name)
   const child = adopt(fork(join(import.meta.dirname, 'client.ts')))
   const failed = once(child, 'exit').then(() => Promise.reject(new Error(`the program of ${name} has failed`)))
@@ -76,7 +80,7 @@ async function startContestant (name: string): Promise<{ turn(row: string): Prom
       child.send({ ...server, row, count: smoke ? 40 : Math.ceil(loads[row]!.count * share) } satisfies TurnRequest)
       return (await Promise.race([once(child, 'message'), failed]))[0]
     },
-    [Symbol.asyncDispose]: async () => {
+    stop: async () => {
       child.disconnect()
       await stop()
     }
@@ -89,13 +93,13 @@ const cpuOf = (turn: TurnResult): number => clientOf(turn) + 1e6 * turn.serverSe
 
 const names = servers.length > 0 ? servers : ['bullmq', 'ringmq', 'redis']
 for (const name of names) if (!(name in starters)) throw new Error(`${name} is none of ${Object.keys(starters)}`)
+const contestants = []
+for (const name of names) contestants.push({ name, server: await startContestant(name) })
+for (const { server } of contestants) for (const row of smoke ? [] : firstWarmUp) await server.turn(row)
 console.log('| row | server | jobs/s | CPU µs per job | of which the program | ratio of rates | ratio of CPU |')
 for (const row of Object.keys(loads).filter(row => wants(rows, row))) {
-  await using stack = new AsyncDisposableStack()
-  const sides = []
-  for (const name of names.filter(name => name !== 'redis' || loads[row]!.needsLimits !== true)) {
-    sides.push({ name, server: stack.use(await startContestant(name)), turns: [] as TurnResult[] })
-  }
+  const sides = contestants.filter(({ name }) => name !== 'redis' || loads[row]!.needsLimits !== true)
+    .map(contestant => ({ ...contestant, turns: [] as TurnResult[] }))
   for (let round = -warmUps; round < rounds; round++) {
     for (const { server, turns } of round % 2 === 0 ? sides : sides.toReversed()) {
       const turn = await server.turn(row)
@@ -114,4 +118,5 @@ for (const row of Object.keys(loads).filter(row => wants(rows, row))) {
     console.log(`| ${[row, name, ...figures, median(rates).toFixed(2), median(cpus).toFixed(2)].join(' | ')} |`)
   }
 }
+for (const { server } of contestants) await server.stop()
 process.exit(0)
