@@ -232,10 +232,10 @@ export class QueueCore {
     try {
       const response =
         await (hasTracer() ? putInSpan(jobs, trace => send(jobs.map(job => ({ ...job, trace })))) : send(jobs))
-      const { keepMs, uniqueId } = jobs.at(-1)!
+      const { topic, keepMs, uniqueId } = jobs.at(-1)!
       if (typeof response === 'number') {
         if (uniqueId !== undefined) await refuseOwnId(this.storage, jobs.at(-1)!, response)
-        else if (keepMs !== undefined) this.waiters.keptIds.add(response)
+        else if (keepMs !== undefined) this.waiters.keptJobs.set(response, topic)
       }
       this.workers.wake()
       return response

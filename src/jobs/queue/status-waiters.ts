@@ -3,7 +3,7 @@
  * already. A storage without long polling is read periodically, and at once when this queue finishes the job.
  */
 import { systemClock } from '../../base/clock.ts'
-import { BoundedSet } from '../../base/collections/bounded.ts'
+import { BoundedMap } from '../../base/collections/bounded.ts'
 import { startDeadline } from '../../client/deadlines.ts'
 import { invalidArgument, RingMQError, shown } from '../../client/errors/error.ts'
 import { programSleep, startProgramTimer } from '../../client/timers.ts'
@@ -75,8 +75,8 @@ const droppedResult = (id: number): RingMQError =>
   )
 
 export class StatusWaiters {
-  /** The latest jobs that this queue has put with `keep`, so that a wait need not look that up. */
-  readonly keptIds = new BoundedSet<number>(waitersMax)
+  /** The topics of the latest jobs that this queue has put with `keep`, so that a wait need look up neither fact. */
+  readonly keptJobs = new BoundedMap<number, string>(waitersMax)
   readonly #storage: JobStorage
   readonly #byJob = new Map<number, Set<Waiter>>()
   readonly #polls: StatusPolls
@@ -134,7 +134,7 @@ export class StatusWaiters {
     } else {
       this.#watch(waiter, waiting.signal).catch(error => waiter.fail(error))
     }
-    const checking = this.keptIds.has(id) ? undefined : this.#checkKept(waiter)
+    const checking = this.keptJobs.has(id) ? undefined : this.#checkKept(waiter)
     checking?.catch(error => {
       waiter.fail(error)
       waiting?.abort(ended)
@@ -182,10 +182,11 @@ export class StatusWaiters {
   }
 
   async #watch (waiter: Waiter, signal: AbortSignal): Promise<void> {
+    const topicToCheck = this.keptJobs.get(waiter.id) === waiter.topic ? undefined : waiter.topic
     while (waiter.state !== 'left') {
       const startedMs = systemClock.monotonicMs()
       const waiting = waiter.state === 'waiting' ? signal : undefined
-      await this.#storage.status!(waiter.id, waiting, waiter.topic).then(status => {
+      await this.#storage.status!(waiter.id, waiting, topicToCheck).then(status => {
         // An aborted long poll returns `pending` even if the storage is down. Ignore that, and read the status again.
         if (waiting?.aborted !== true || status.state !== 'pending') waiter.onStatus(status)
       }, error => waiter.onError(error))

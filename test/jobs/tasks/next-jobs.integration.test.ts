@@ -29,7 +29,7 @@ async function backlog (
   Object.assign(Connection.prototype, {
     request (this: Connection, api: any, version: number, request: any, canRepeat?: boolean) {
       const sendNow = async (request: any): Promise<any> => await send.call(this, api, version, request, canRepeat)
-      if (api.name === 'jobReserve' || api.name === 'jobFinish') requests.push(api.name)
+      if (['jobReserve', 'jobFinish', 'jobWait'].includes(api.name)) requests.push(api.name)
       return request.next?.length > 0 ? tamper(request, sendNow) : sendNow(request)
     }
   })
@@ -56,7 +56,7 @@ t.test('each job of a backlog takes one request', async t => {
   task.start()
   await drained()
   t.same(runs, [...Array(20).keys()])
-  t.same(requests.slice(0, 21), ['jobReserve', ...Array(20).fill('jobFinish')])
+  t.same(requests.filter(name => name !== 'jobWait').slice(0, 21), ['jobReserve', ...Array(20).fill('jobFinish')])
 })
 
 t.test('workers that join a poll do not end it', async t => {
@@ -67,6 +67,15 @@ t.test('workers that join a poll do not end it', async t => {
   }
   t.same(runs, [0, 1, 2])
   t.ok(requests.filter(name => name === 'jobReserve').length <= runs.length + 1, 'one poll for each job, and the last')
+})
+
+t.test('a wait for a job that the queue has put takes one request', async t => {
+  const { task, queue, topic, requests } = await backlog(t, 0)
+  const id = await task.put(0, { keep: '1m' })
+  await queue.complete((await queue.reserve(topic))!, '1')
+  t.match(await task.waitFor(id), { state: 'done', result: 1 })
+  t.equal(requests.filter(name => name === 'jobWait').length, 1)
+  await t.rejects(new Task(queue, { topic: 'other' }).waitFor(id), { code: 'NOT_FOUND' })
 })
 
 const failures: Record<string, Tamper> = {
@@ -185,5 +194,10 @@ t.test('with `crashRetries: 0`, no job is reserved while a listener runs', async
   const { task, requests, drained } = await backlog(t, 2, { crashRetries: 0 })
   task.start()
   await drained()
-  t.same(requests.slice(0, 4), ['jobReserve', 'jobFinish', 'jobReserve', 'jobFinish'])
+  t.same(requests.filter(name => name !== 'jobWait').slice(0, 4), [
+    'jobReserve',
+    'jobFinish',
+    'jobReserve',
+    'jobFinish'
+  ])
 })
