@@ -1,5 +1,6 @@
 /** The tables of the page on performance and of the README, from the rounds that `npm run bench published` saved. */
-import { cellOf, everydayCases, readParts, resultsFile } from '../../bench/published/results.ts'
+import { loads } from '../../bench/job-loads/loads.ts'
+import { cellOf, everydayCases, everysecLoads, readParts, resultsFile } from '../../bench/published/results.ts'
 import { keyOf } from '../../bench/published/rounds.ts'
 import { markdownTable, type Tables } from '../marked-tables.ts'
 
@@ -34,6 +35,22 @@ const reads = { 'MB/s': bytes.rate, 'CPU s/GB in all': bytes.cpu }
 
 const shareGroup = linesOf('RingMQ', 'Kafka')('reads by a share group', 'share 1KiB', { cpu: messages.cpu })
 
+/** Has BullMQ's rate, and the two ratios of each of RingMQ's `servers`, whose labels are the values. */
+const jobLoads = (rows: readonly string[], peer: string, servers: Record<string, string>) => (): string => {
+  const parts = readParts(resultsFile)
+  const heads = Object.values(servers).flatMap(label => [`${label}: rate`, `${label}: CPU`])
+  return markdownTable(
+    ['work', "BullMQ's jobs/s", ...heads],
+    rows.map(row => {
+      const { about, needsLimits } = loads[row]!
+      const cell = (figure: string, server: string): string =>
+        server === 'redis' && needsLimits ? '' : cellOf(parts, keyOf(`${row} beside ${peer}`, figure, server))
+      const ratios = Object.keys(servers).flatMap(name => [cell('ratio of rates', name), cell('ratio of CPU', name)])
+      return [about, cell('rate', peer), ...ratios]
+    })
+  )
+}
+
 export const performanceTables: Tables = {
   requests: table(
     ['RingMQ', 'Kafka', 'Redis', 'NATS'],
@@ -62,6 +79,8 @@ export const performanceTables: Tables = {
       compared(`\`${row}\``, row, /write$|^changelog/.test(row) ? messages : { cpu: messages.cpu })
     )
   ),
+  'job-loads': jobLoads(Object.keys(loads), 'bullmq', { ringmq: 'broker', redis: 'Redis storage' }),
+  'job-loads-everysec': jobLoads(everysecLoads, 'bullmq-everysec', { ringmq: 'broker' }),
   jobs: table(
     ['RingMQ', 'beanstalkd', 'BullMQ'],
     queues('jobs, synced', 'cycle', { rate: 'jobs/s', cpu: 'CPU µs per job', 'peak MiB': 'peak memory, MiB' }),
