@@ -292,7 +292,12 @@ export async function offsetAt (
   const { partition = 0, version = 9, leaderEpoch = -1 } = options
   const topics = [{ name: topic, partitions: [{ index: partition, timestamp, currentLeaderEpoch: leaderEpoch }] }]
   const send = async () => (await client.call(listOffsets, version, { topics })).topics[0]!.partitions[0]!
-  const { index: _index, ...reply } = await fromLeader(client, topic, partition, send)
+  const { index: _index, messages: _messages, bytesRead: _bytesRead, ...reply } = await fromLeader(
+    client,
+    topic,
+    partition,
+    send
+  )
   return reply
 }
 

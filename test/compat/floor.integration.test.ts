@@ -7,10 +7,11 @@ import { temporaryFolder } from '../broker/kit.ts'
 import { Cluster } from '../support/cluster.ts'
 import { projectRoot as today } from '../support/folders.ts'
 import { openNetwork } from '../support/network.ts'
-import { eventually } from '../support/until.ts'
+import { eventually, until } from '../support/until.ts'
 import * as lastRelease from '../trials/last-release.ts'
 import * as oldRelease from './0.6.0/release.ts'
 import { importBridge } from './kit/installation.ts'
+import { ringmq } from './kit/writer.ts'
 
 const skip = oldRelease.withoutRelease || lastRelease.withoutRelease
 const all = [0, 1, 2]
@@ -96,12 +97,15 @@ t.test('brokers before the last release are upgraded all at once', { skip }, asy
 
 t.test('the last release is upgraded one by one, on folders that an old one has founded', { skip }, async t => {
   const last = lastRelease.openRelease().root
-  const { start, stop, serves } = await open(t)
+  const { cluster, start, stop, serves } = await open(t)
   await start(oldRelease.openRelease().root, ...all)
   await serves('the old version runs', ...all)
   await stop(...all)
   await start(last, ...all)
   await serves('the last release runs', ...all)
+  // The controller raises the level a moment after the start, and would reject a new broker before that.
+  const status = (): string => ringmq(last, 'cluster', 'status', '--json', '--broker', cluster.addresses[0]!)
+  await until(() => JSON.parse(status()).featureLevel === 18, 'the cluster reaches level 18')
   await start(today, 3)
   await serves('an empty new broker has joined it', 3)
   await stop(3)

@@ -630,7 +630,7 @@ const tasks: Record<string, Task> = {
     await watcher.action.getByText('You may not see this').nth(1).waitFor()
     t.notMatch(await watcher.page.content(), 'anna')
     await watcher.visit('/ui/topics/transfers')
-    t.equal(await watcher.page.locator('.stats > div').first().textContent(), 'Messages≤ 6at most')
+    await watcher.page.locator('.stats > div', { hasText: /^Messages6$/ }).waitFor()
 
     await tab.control('Skip offset 1 of transfers/0').click()
     await checkText(t, tab.action, 'Last error', 'A dead letter will be kept', 'transfers.accounts.dlq')

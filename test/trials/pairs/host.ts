@@ -150,6 +150,7 @@ export async function openHost (root: string): Promise<Simulate> {
       new Timer(() => fire(...args), Math.max(1, ms)),
     setInterval: (fire: () => void, ms: number) => new Timer(fire, Math.max(1, ms), true),
     setImmediate: (fire: () => void) => new Timer(fire, turnMs),
+    nextTick: (fire: () => void) => new Timer(fire, 0),
     clearTimeout: clear,
     clearInterval: clear,
     clearImmediate: clear
