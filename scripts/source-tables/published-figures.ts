@@ -35,7 +35,7 @@ const reads = { 'MB/s': bytes.rate, 'CPU s/GB in all': bytes.cpu }
 
 const shareGroup = linesOf('RingMQ', 'Kafka')('reads by a share group', 'share 1KiB', { cpu: messages.cpu })
 
-/** Has BullMQ's rate, and the two ratios of each of RingMQ's `servers`, whose labels are the values. */
+/** Makes a table of BullMQ's rate and RingMQ's ratios to it. `servers` has the label of each of RingMQ's servers. */
 const jobLoads = (rows: readonly string[], peer: string, servers: Record<string, string>) => (): string => {
   const parts = readParts(resultsFile)
   const heads = Object.values(servers).flatMap(label => [`${label}: rate`, `${label}: CPU`])
