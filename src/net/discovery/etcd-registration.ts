@@ -89,9 +89,11 @@ export class EtcdRegistration {
       if (!isRegistered && !await cluster.register(self, lease)) throw new Error('the lease in etcd was lost')
       this.#written = lease
       this.#onBrokers(brokers)
-      if (this.#stop.signal.aborted) return
-      if (this.#reachable !== true) logger.info({ address: formatAddress(self) }, 'registered in etcd')
+      // This is noted during a stop too, because `close` revokes the lease only if etcd is reachable.
+      const wasReachable = this.#reachable
       this.#reachable = true
+      if (this.#stop.signal.aborted) return
+      if (wasReachable !== true) logger.info({ address: formatAddress(self) }, 'registered in etcd')
       metrics.registered(true)
     } catch (error) {
       if (this.#stop.signal.aborted) return

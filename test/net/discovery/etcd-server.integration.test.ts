@@ -96,6 +96,15 @@ t.test('a registration outlives a frozen and a restarted etcd, and a lease that 
   t.same(lines.filter(line => line.startsWith('error')), [])
 })
 
+t.test('a broker that stops while it registers takes its address back', options, async t => {
+  const { endpoint } = await EtcdServer.start(t)
+  const open = (): EtcdCluster => new EtcdCluster(new EtcdClient([endpoint], 60_000), 'default')
+  const members = { self: brokerRecord(2), founder: brokerRecord(1) }
+  const parts = { cluster: open(), logger: keepLines([]), metrics: silent, closeMs: 60_000, leaseSeconds: 60 }
+  await new EtcdRegistration({ ...members, ...parts }).close()
+  t.same(await open().brokers(), [])
+})
+
 t.test('an address whose broker was killed goes with its lease', options, async t => {
   const server = await EtcdServer.start(t)
   const cluster = new EtcdCluster(new EtcdClient([server.endpoint], 60_000), 'default')
